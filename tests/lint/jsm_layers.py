@@ -28,26 +28,38 @@ MAY_SEE = {
 CORE_INTERFACE = {"jsm.h", "jsm_limit.def", "jsm_rule.def"}
 
 # The rows of cb_tube_stat.def that belong to a feature.
-STORED_TUBE_FIELDS = dict.fromkeys(["is_namespace", "namespace_jobs", "namespace_timeouts"], "namespace")
+STORED_TUBE_FIELDS = dict.fromkeys(
+    ["is_namespace", "namespace_jobs", "namespace_timeouts", "namespace_max_jobs", "namespace_max_bytes"], "namespace")
 
 # Any feature may read its keys from a policy, and keep its fields in a job's extras.
 SHARED = {"policy", "extras"}
 # Feature -> the other features that it uses, and why. Prefer an event in the seam to a new row.
 USES = {
-    "event": {"failure": "a dead letter is kept with its origin", "group": "an event names the job's group"},
+    "capacity": {"namespace": "a namespace has caps, and shares the table of tubes"},
+    "event": {
+        "failure": "a dead letter is kept with its origin",
+        "group": "an event names the job's group",
+        "namespace": "an event names the job's namespace",
+    },
     "expiry": {
         "failure": "a dead letter does not expire under an inherited policy",
         "group": "a job does not expire while its group is stalled",
         "retry": "an expired job can become a dead letter",
     },
     "group": {"failure": "the cause of a delay shows that a job waits for its worker"},
+    "namespace": {"failure": "a dead letter counts toward its origin"},
     "pause": {"capacity": "a pause can create a tube"},
+    "policy": {"namespace": "namespaces share the table of policies"},
     "restore": {"capacity": "a full cluster refuses a restored job", "pause": "a restored pause keeps its tube"},
     "retry": {
         "capacity": "a redrive can create a tube",
         "failure": "a dead letter stores its origin and cause, and a redrive clears them",
     },
-    "schedule": {"capacity": "a run waits while its tube is full", "event": "a run's record names its schedule"},
+    "schedule": {
+        "capacity": "a run waits while its tube is full",
+        "event": "a run's record names its schedule",
+        "namespace": "namespaces share the table",
+    },
     "unique": {
         "capacity": "a put that replaces a job needs only the difference",
         "expiry": "an overdue job absorbs no put, and one that does gets its time again",
@@ -55,7 +67,7 @@ USES = {
         "retry": "a job that absorbs a put gets its attempts again",
         "window": "the put of a replaced body is no longer remembered",
     },
-    "window": {"capacity": "a standby must be able to become a job"},
+    "window": {"capacity": "a standby must be able to become a job", "namespace": "the largest one loses a put"},
 }
 
 INCLUDE = re.compile(r'^#include "node/jsm/(?:(\w+)/)?([\w.]+)"', re.M)
@@ -127,7 +139,7 @@ GOOD = {
     TOP + "seam/seam.c": '#include "node/jsm/features/group.h"\nt->groups;\n',
     TOP + "queue/job.c": '#include "node/jsm/seam/seam.h"\njsm_catalog_set_state(j, 0); /* t->groups */\n',
     TOP + "features/group_turn.c": '#include "node/jsm/features/failure.h"\nt->groups;\n',
-    TOP + "features/window.c": '#include "node/jsm/features/capacity.h"\n',
+    TOP + "features/window.c": '#include "node/jsm/features/capacity.h"\n#include "node/jsm/features/namespace.h"\n',
 }
 BAD = [
     ("a feature's header in the core", {TOP + "queue/a.c": '#include "node/jsm/features/group.h"\n'},
@@ -138,7 +150,7 @@ BAD = [
     ("a feature in the seam's header", {TOP + "seam/seam.h": '#include "node/jsm/features/a.h"\n'}, "only seam.c"),
     ("an unlisted header", {TOP + "features/a.c": '#include "node/jsm/features/retry.h"\n'}, "a uses retry"),
     ("an unlisted field", {TOP + "features/a_b.c": "t->groups;\n"}, "a uses group"),
-    ("a row that is not needed", {TOP + "features/window.c": "\n"}, "window no longer uses capacity"),
+    ("a row that is not needed", {TOP + "features/pause.c": "\n"}, "pause no longer uses capacity"),
     ("a feature that sees records", {TOP + "features/a.c": '#include "node/jsm/records/a.h"\n'}, "may not see"),
     ("a state change elsewhere", {TOP + "bulk/a.c": "j->stored_state = 1;\n"}, "only queue/job.c"),
     ("a named level", {TOP + "queue/a.c": "m->level >= JSM_LEVEL_RECEIPTS;\n"}, "add a rule"),

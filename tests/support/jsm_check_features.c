@@ -229,6 +229,44 @@ static void check_groups(struct check *c)
     check_heap(c, &all->stale);
 }
 
+/* Counts what one namespace holds from the jobs, tubes and windows themselves. */
+static void check_share(struct check *c, const struct jsm_namespace *ns)
+{
+    struct jsm_namespace_counts n = {0};
+    uint64_t n_remembered = 0, n_windows = 0;
+    FOREACH_TUBE(t, c->m)
+    {
+        FOREACH_JOB(j, t)
+        {
+            struct cb_span origin = jsm_failure_origin(j);
+            if ((origin.len > 0 ? jsm_namespace_for(c->m, origin) : jsm_namespace_of(t)) == ns) {
+                n.amount.jobs++;
+                n.amount.bytes += j->body->len;
+            }
+        }
+        if (jsm_namespace_of(t) == ns) {
+            n.conns += t->n_using;
+            n.watches += t->n_watching;
+            n.tubes_by_use[t->use]++;
+        }
+    }
+    CB_LIST_FOREACH(it, &c->m->windows->all)
+    {
+        const struct jsm_window *w = CB_CONTAINER(it, struct jsm_window, link);
+        if (jsm_namespace_for(c->m, cb_span(w->tube, w->tube_len)) == ns) {
+            CHECK(c, w->share == ns && check_heap_has(&ns->windows_by_size, &w->share_node));
+            n_remembered += w->n_puts;
+            n_windows++;
+        }
+    }
+    CHECK(c, memcmp(&n, &ns->counts, sizeof(n)) == 0 && (ns->held_before | ns->held_after) == 0);
+    CHECK(c, n_remembered == ns->n_remembered && n_windows == ns->windows_by_size.len);
+    if (n_windows > 0) {
+        CHECK(c, check_heap_has(&c->m->windows->by_namespace, &ns->window_node));
+        check_heap(c, &ns->windows_by_size);
+    }
+}
+
 static void check_namespaces(struct check *c)
 {
     uint64_t n_members = 0, n_listed = 0;
@@ -243,6 +281,14 @@ static void check_namespaces(struct check *c)
         }
     }
     CHECK(c, n_members == n_listed);
+    const struct jsm_namespaces *all = c->m->namespaces;
+    check_block(&c->memory.jobs, sizeof(*all));
+    check_block(&c->memory.tubes, all->n_open * sizeof(*all->open));
+    check_share(c, &all->outside);
+    for (uint32_t i = 0; i < all->n_open; i++) {
+        CHECK(c, i == 0 || jsm_namespace_precedes(all->open[i - 1], all->open[i]));
+        check_share(c, all->open[i]);
+    }
 }
 
 static void check_sources(struct check *c)
@@ -421,6 +467,7 @@ static void check_windows(struct check *c)
     check_block(&c->memory.jobs, sizeof(*all));
     check_heap(c, &all->by_size);
     check_heap(c, &all->by_end);
+    check_heap(c, &all->by_namespace);
     check_map_values(c, &all->candidates, check_candidates);
     check_standbys(c);
     check_recent_puts(c);

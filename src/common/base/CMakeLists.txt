@@ -1,7 +1,7 @@
 # Layer 0: no I/O, no clock, no globals.
 cb_library(cb_base
   SOURCES cb_assert.c cb_stderr.c cb_mem.c cb_account.c cb_buf.c cb_heap.c cb_map.c cb_pool.c cb_hash.c cb_rng.c cb_bytes.c
-          cb_tube_name.c cb_namespace.c cb_command.c cb_op.c cb_stats.c cb_tags.c cb_condition.c cb_extras.c cb_json_path.c
+          cb_tube_name.c cb_namespace.c cb_caps.c cb_command.c cb_op.c cb_stats.c cb_tags.c cb_condition.c cb_extras.c cb_json_path.c
           cb_policy.c cb_group.c cb_sha256.c cb_tube_list.c cb_typo.c cb_hash_avx2.c cb_cron.c cb_date.c cb_duration.c cb_schedule.c
   PRIVATE PkgConfig::NETTLE)
 target_include_directories(cb_base SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})

@@ -1,6 +1,7 @@
 #include "common/base/cb_command.h"
 
 #include "common/base/cb_assert.h"
+#include "common/base/cb_caps.h"
 #include "common/base/cb_extras.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
@@ -33,6 +34,10 @@ static bool are_texts_valid(const struct cb_command *c)
     }
     if (c->op == CB_OP_NAMESPACE_OPEN) {
         return cb_namespace_is_valid(c->tube);
+    }
+    if (c->op == CB_OP_NAMESPACE_CAPS) {
+        return cb_namespace_is_valid(c->tube) && c->count <= CB_CAPS_FLAGS &&
+               cb_max(c->id, c->position) <= CB_CAP_MAX;
     }
     if (c->op == CB_OP_LOAD_JOB) {
         struct cb_extras extras;

@@ -53,7 +53,8 @@
 #define CB_POLICIES_MAX 4096
 /* Bounds the search for cycles. */
 #define CB_DEAD_LETTER_CHAIN_MAX 16
-/* Puts that dedup-window and resend-window remember. Beyond it the largest window loses one. */
+/* Puts that dedup-window and resend-window remember. Beyond it the largest window of the largest
+ * namespace loses one. */
 #define CB_RESENDS_MAX 250000
 /* Of those, the puts whose reply has an unknown fate. One entry may visit them all. Beyond it a
  * connection's new put replaces its oldest. */
@@ -87,6 +88,10 @@
 #define CB_TUBES_MAX 2000000
 /* Tubes that exist only for their recent grants under a rate. Beyond it some are forgotten. */
 #define CB_IDLE_TUBES_MAX 1000000
+/* Namespaces share the tables of watches, connections, tubes, policies and schedules. The last
+ * 1/CB_RESERVED_PARTS of each is kept for those that hold less than 1/CB_SMALL_PARTS of it. */
+#define CB_RESERVED_PARTS 8
+#define CB_SMALL_PARTS 64
 /* Unfinished bulk kicks of one tube; a further one first finishes the smallest. Below feature level
  * 6 it moves one job. */
 #define CB_BULK_KICKS_MAX 64

@@ -39,6 +39,7 @@ void wire_to_proxy_clear(struct wire_to_proxy *m)
     m->has_attached = false;
     m->attached = (struct wire_attached){0};
     m->refuses_clients = false;
+    m->refused_namespaces = CB_SPAN_NULL;
     m->window = 0;
     m->allowed_bytes = 0;
     m->has_levels = false;

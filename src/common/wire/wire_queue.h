@@ -241,11 +241,16 @@ struct wire_read_result {
     } stats;
 };
 
+/* Limits the bytes of `refused_namespaces`. Each of three measures can have CB_SMALL_PARTS large
+ * namespaces. */
+#define WIRE_REFUSED_NAMESPACES_MAX (3 * CB_SMALL_PARTS * (CB_NAMESPACE_NAME_MAX + 1))
+
 struct wire_to_proxy {
     uint64_t confirmed_seq;
     bool has_attached;
     struct wire_attached attached;
     bool refuses_clients;
+    struct cb_span refused_namespaces;
     uint32_t window;
     uint64_t allowed_bytes;
     bool has_levels;

@@ -373,7 +373,8 @@ static void place_tubes(struct wire_to_proxy *m)
 static enum wire_error take_to_proxy(struct wire_to_proxy *m, const Coolbeans__V1__ToProxy *p)
 {
     enum wire_error e = WIRE_OK;
-    if (p->n_results > RESULTS_MAX || p->n_reads > READS_MAX) {
+    if (p->n_results > RESULTS_MAX || p->n_reads > READS_MAX ||
+        p->refused_namespaces.len > WIRE_REFUSED_NAMESPACES_MAX) {
         return WIRE_BAD_LENGTH;
     }
     m->confirmed_seq = p->confirmed_seq;
@@ -383,6 +384,7 @@ static enum wire_error take_to_proxy(struct wire_to_proxy *m, const Coolbeans__V
         set_attached(m, p->attached);
     }
     m->refuses_clients = p->refuses_clients;
+    m->refused_namespaces = wire_borrow(p->refused_namespaces);
     m->window = p->window;
     m->allowed_bytes = p->allowed_bytes;
     if (p->levels != NULL) {

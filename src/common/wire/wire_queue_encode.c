@@ -297,6 +297,7 @@ void wire_to_proxy_encode(const struct wire_to_proxy *m, struct cb_buf *out)
         .confirmed_seq = m->confirmed_seq,
         .attached = m->has_attached ? make_attached(&a, &m->attached) : NULL,
         .refuses_clients = m->refuses_clients,
+        .refused_namespaces = wire_lend(m->refused_namespaces),
         .window = m->window,
         .allowed_bytes = m->allowed_bytes,
         .levels = m->has_levels ? make_levels(&a, &m->levels) : NULL,

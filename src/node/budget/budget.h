@@ -58,11 +58,17 @@ uint64_t budget_memory_used(const struct jsm_memory *state, struct budget_member
  * or 0 if that is now. */
 uint64_t budget_clients_when_full(const struct jsm_memory *state, uint64_t earlier);
 
+/* The three measures of all connections. */
+struct budget_clients {
+    uint64_t bytes, connections, watches;
+};
+
 /* What keeps the state that workers cannot free within a member's memory. */
 struct budget_kept {
     struct jsm_lowered_limits quotas;
-    bool refuses_clients;  /* new connections and watches */
-    uint64_t client_bytes; /* until it does */
+    bool refuses_clients;                       /* new connections and watches */
+    uint64_t client_bytes;                      /* until it does */
+    struct budget_clients clients, clients_max; /* it does once a measure is at its maximum */
 };
 
 /* Returns the strictest limits that any of `n` members needs. A quota is 0 while it is far from

@@ -138,13 +138,16 @@ struct budget_kept budget_limit_kept(const struct jsm_memory *s,
         }
     }
     /* Connections with few watches can exceed CB_ALL_WATCHES_MAX. */
-    bool has_too_many = s->n_connections >= connections ||
-                        s->watches.count >= CB_ALL_WATCHES_MAX + CB_ALL_WATCHES_MAX / 4;
+    const struct budget_clients max = {clients, connections,
+                                       CB_ALL_WATCHES_MAX + CB_ALL_WATCHES_MAX / 4};
+    bool has_too_many = s->n_connections >= max.connections || s->watches.count >= max.watches;
     return (struct budget_kept){
         .quotas = {.watches = quota_of(s->watches, watches),
                    .remembered = quota_of(s->remembered, remembered),
                    .idle_tubes = quota_of(s->idle_tubes, idle_tubes)},
         .refuses_clients = has_too_many || s->watches.bytes >= clients,
         .client_bytes = cb_excess(clients, s->watches.bytes),
+        .clients = {s->watches.bytes, s->n_connections, s->watches.count},
+        .clients_max = max,
     };
 }

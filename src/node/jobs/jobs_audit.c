@@ -19,7 +19,8 @@ static const char *const actions[CB_OP_END] = {[CB_OP_RAISE_NEXT_ID] = "raise-ne
                                                [CB_OP_JOB_DELETE] = "delete",
                                                [CB_OP_JOB_BURY] = "bury",
                                                [CB_OP_JOB_KICK] = "kick",
-                                               [CB_OP_TUBE_PAUSE] = "pause"};
+                                               [CB_OP_TUBE_PAUSE] = "pause",
+                                               [CB_OP_NAMESPACE_CAPS] = "set-caps"};
 
 /* Names and patterns have neither spaces nor quotes. */
 struct names {
@@ -88,6 +89,8 @@ static void add_targets(struct names *list, const struct jsm *m, const struct cb
     } else if (c->op == CB_OP_SCHEDULE_STEP && cb_schedule_step_decode(c->body, &step) &&
                cb_tube_name_is_valid(step.name)) {
         add(list, step.name);
+    } else if (c->op == CB_OP_NAMESPACE_CAPS) {
+        add(list, c->tube);
     } else if (c->id != 0 && c->tube.len > 0) {
         add(list, cb_span(id, (size_t)snprintf(id, sizeof(id), "%" PRIu64, c->id)));
     }
@@ -101,7 +104,7 @@ log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_comman
     for (uint32_t i = 0; i < n; i++) {
         add_targets(&list, m, &c[i]);
     }
-    put_field(&line, "tube", c->tube);
+    put_field(&line, "tube", c->op != CB_OP_NAMESPACE_CAPS ? c->tube : CB_SPAN_NULL);
     put_field(&line, "to", c->op == CB_OP_REDRIVE ? c->note : CB_SPAN_NULL);
     if (c->op == CB_OP_TUBE_PAUSE) {
         cb_buf_printf(&line, " seconds=%" PRIu32, c->delay);

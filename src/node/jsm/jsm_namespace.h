@@ -1,4 +1,4 @@
-/* Reads the tubes and statistics of a namespace (ADR 32).
+/* Reads the tubes, statistics and usage of namespaces (ADR 32).
  *
  * Owns:     nothing; results are borrowed until the next jsm_apply.
  * Threads:  as jsm.h. */
@@ -16,5 +16,30 @@ uint32_t jsm_namespace_tube_count(const struct jsm_namespace *ns);
 struct cb_span jsm_namespace_tube_name(const struct jsm_namespace *ns, uint32_t i);
 /* Sets the numbers of jobs, timeouts and tubes, and zeroes the rest. */
 void jsm_namespace_stats(const struct jsm_namespace *ns, struct jsm_view *out);
+
+struct jsm_namespace_usage {
+    struct cb_span name;          /* empty: everything outside the open namespaces */
+    uint64_t jobs, bytes;         /* a dead letter counts toward its origin */
+    uint64_t max_jobs, max_bytes; /* 0: none */
+    uint64_t tubes, watches, connections, remembered_puts;
+    /* These two are not replicated. */
+    uint64_t client_bytes; /* an estimate of its part of jsm_memory.watches */
+    uint64_t puts_refused; /* by its caps */
+};
+
+/* Returns the number of open namespaces and one for the rest, or 0 if none is open. */
+uint32_t jsm_namespace_usage_count(const struct jsm *m);
+/* The rest comes first, and the namespaces follow in the order of their names. */
+struct jsm_namespace_usage jsm_namespace_usage_at(const struct jsm *m, uint32_t i);
+
+/* The one rule for the tables that namespaces share (CB_RESERVED_PARTS). Returns true if a table
+ * of `limit` may not grow to `total` for a namespace that would then have `held` of it. */
+bool jsm_namespace_must_yield(const struct jsm *m, uint64_t held, uint64_t total, uint64_t limit);
+
+/* Returns true if that rule refuses any namespace. */
+static inline bool jsm_namespaces_are_crowded(const struct jsm *m, uint64_t total, uint64_t limit)
+{
+    return jsm_namespace_must_yield(m, UINT64_MAX, total, limit);
+}
 
 #endif

@@ -7,6 +7,7 @@
 #ifndef CB_NODE_JSM_JSM_SALVAGE_H
 #define CB_NODE_JSM_JSM_SALVAGE_H
 
+#include "common/base/cb_caps.h"
 #include "node/jsm/jsm.h"
 
 enum jsm_salvaged_kind {
@@ -23,6 +24,7 @@ struct jsm_salvaged {
     uint64_t conn;           /* the connection's number */
     uint64_t tube_id;        /* of a job; the tube that a connection uses */
     struct cb_span name;     /* of a tube */
+    struct cb_caps caps;     /* that a tube stores for its namespace */
     struct jsm_job_view job; /* its state and stored fields */
     uint64_t created_ns;
     uint64_t until_ns; /* the end of a job's delay or a tube's pause */

@@ -21,12 +21,15 @@ void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
 void jsm_seed_unload(struct jsm *m, uint64_t id);
 
 /* Raises the feature level to at least `level`, which the program `version` supports. Call it
- * before a job with extras. The next three functions call it themselves. */
+ * before a job with extras. The next four functions call it themselves. */
 void jsm_seed_level(struct jsm *m, uint32_t level, const char *version);
 /* Pauses a tube as a restore does, also if it has no job. */
 void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds, const char *version);
 /* Sets a valid set of policies. Only the jobs that are seeded afterwards get unique keys. */
 void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version);
+/* Sets a valid list of cb_caps.h. Call it after the policies and schedules, of which a machine with
+ * namespaces accepts fewer. */
+void jsm_seed_caps(struct jsm *m, struct cb_span list, const char *version);
 /* Records a source as loaded up to `position`, so that the cluster does not load it again. */
 void jsm_seed_source(
     struct jsm *m, uint64_t token, struct cb_span note, uint64_t position, const char *version);

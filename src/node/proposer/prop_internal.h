@@ -161,6 +161,8 @@ struct prop_quota {
     struct budget_kept kept;            /* as the owner last said in this term */
     struct jsm_lowered_limits proposed; /* as the log was last told in this term */
     bool is_known, is_proposed;
+    uint8_t refused[WIRE_REFUSED_NAMESPACES_MAX]; /* as in ToProxy */
+    uint32_t refused_len, n_refused;
 };
 
 struct prop_order {

@@ -153,6 +153,7 @@ static void fill(struct proposer *p, struct proposer_stream *st, const struct js
     m->allowed_bytes = st->flow.allowed = prop_flow_allowed(p, st);
     m->expect = st->expect;
     m->refuses_clients = proposer_refuses_clients(p);
+    m->refused_namespaces = cb_span(p->quota.refused, p->quota.refused_len);
     prop_level_send(p, st);
     if (st->attached_is_due) {
         m->has_attached = true;

@@ -146,6 +146,8 @@ void proposer_set_session_memory(struct proposer *p, uint64_t bytes);
 /* While it leads: sets the limits on the state that workers cannot free. */
 void proposer_limit_kept(struct proposer *p, const struct budget_kept *kept);
 bool proposer_refuses_clients(const struct proposer *p);
+/* Returns the number of namespaces whose new clients are refused while the others get in. */
+uint32_t proposer_refused_namespaces(const struct proposer *p);
 
 /* All members understand that level: while this node leads, the log raises the cluster to it. A
  * turn follows. */

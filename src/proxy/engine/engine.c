@@ -4,6 +4,7 @@
 #include "common/base/cb_mem.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 static void copy_config(struct engine *e, const struct engine_config *config)
 {
@@ -72,6 +73,7 @@ void engine_destroy(struct engine *e)
     cb_map_fini(&e->by_conn);
     cb_map_fini(&e->by_read);
     cb_buf_fini(&e->profile);
+    cb_buf_fini(&e->refused_namespaces);
     cb_buf_fini(&e->received_jobs);
     wire_to_node_fini(&e->message);
     free_const(e->config.name);
@@ -98,6 +100,8 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
         e->levels = m->has_levels ? m->levels : (struct wire_levels){0};
     }
     e->refuses_clients = m->refuses_clients;
+    cb_buf_clear(&e->refused_namespaces);
+    cb_buf_append(&e->refused_namespaces, m->refused_namespaces.ptr, m->refused_namespaces.len);
     e->link.window = m->window != 0 ? m->window : e->link.window;
     e->link.allowed_bytes = m->is_moving ? e->link.allowed_bytes : m->allowed_bytes;
     e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;

@@ -6,6 +6,7 @@
  * input until a job answers it, so a line that got none later runs as an ordinary reserve. */
 #include "common/base/cb_math.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 #define ROUND_REQUESTS_MAX 256
 /* Bounds the replies that a client can pile up without reading them. */

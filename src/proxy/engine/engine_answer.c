@@ -2,6 +2,7 @@
  * are. */
 #include "common/base/cb_mem.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 /* While clients have not read this much, a peek of a large job and a list of tubes that takes more
  * than a message are refused. Each connection can ask for its own copy of them. */

@@ -2,6 +2,7 @@
 #include "common/base/cb_mem.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 /* ---- taking what was sent ---- */
 

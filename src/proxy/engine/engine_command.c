@@ -3,6 +3,7 @@
 #include "proxy/engine/engine_error.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 /* What a command is to the cluster. */
 struct route {
@@ -269,7 +270,7 @@ static bool may_request(const struct engine *e, enum cb_op op)
 static bool refuse_for_memory(struct engine_client *c, const struct bs_command *command)
 {
     bool opens = !c->is_known && routes[command->op].op != 0;
-    if (!c->engine->refuses_clients || !(opens || engine_tubes_may_grow(c, command))) {
+    if (!engine_namespace_is_refused(c) || !(opens || engine_tubes_may_grow(c, command))) {
         return false;
     }
     answer_word(c, command->op, BS_REPLY_OUT_OF_MEMORY);

@@ -1,5 +1,6 @@
 #include "proxy/engine/engine_error.h"
 
+#include "proxy/engine/engine_namespace.h"
 #include "proxy/protocol/bs_error_text.h"
 
 void engine_error_note_use(struct engine_client *c, struct cb_span tube)

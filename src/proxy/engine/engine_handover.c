@@ -3,6 +3,7 @@
 #include "common/base/cb_tube_list.h"
 #include "proxy/engine/engine_error.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 #include "proxy/protocol/bs_save.h"
 
 /* Rises with any change to what is saved: here, in bs_save.c or in server_handover.c. An upgrade

@@ -300,10 +300,11 @@ struct engine {
     bool conns_changed;        /* since they were */
     uint64_t conns_due_ns;     /* then they are worth a message of their own; 0: not set */
     uint64_t passed_conn;      /* the last of conns.passed */
-    bool has_notes;            /* the cluster has the feature level of CONN_SET */
     bool refuses_clients;      /* the cluster has no memory for more connections or watches */
-    bool has_receipts;         /* ...and that of PUT_TRACKED */
-    bool has_level_7;          /* ...and that of PUT_LATE, JOB_ERROR and workers' hosts */
+    struct cb_buf refused_namespaces; /* or none for those of these namespaces; as in ToProxy */
+    bool has_notes;                   /* the cluster has the feature level of CONN_SET */
+    bool has_receipts;                /* ...and that of PUT_TRACKED */
+    bool has_level_7;                 /* ...and that of PUT_LATE, JOB_ERROR and workers' hosts */
     struct engine_gap gap;
     struct engine_early early;
     struct cb_map busy_lists;   /* the lists of tubes whose last reserve got a job, by their hash */
@@ -469,29 +470,6 @@ void engine_grant_note_result(struct engine *e, const struct wire_result *r);
 void engine_grant_keep(struct engine_client *c, const struct wire_result *r);
 /* To be called with each command. It replies only to a stats-job. */
 enum engine_grant_use engine_grant_take(struct engine_client *c, const struct bs_command *command);
-
-/* --- engine_namespace.c --- */
-/* Returns an empty name for an ordinary client. */
-struct cb_span engine_namespace_name(const struct engine_client *c);
-/* Returns the name by which the client knows a tube; empty if it must not see the tube. */
-struct cb_span engine_namespace_show(const struct engine_client *c, struct cb_span tube);
-/* Gives a parsed command its tube's full name, stored in `name`, or turns it into an error. */
-enum bs_parse_result engine_namespace_translate(struct engine_client *c,
-                                                enum bs_parse_result what,
-                                                struct bs_command *command,
-                                                uint8_t name[static CB_TUBE_NAME_MAX]);
-/* Counts a command that bypasses engine_namespace_translate. */
-void engine_namespace_count(const struct engine_client *c, enum bs_op op);
-/* Returns true if the client's only slot is that of the note with its first tubes. */
-bool engine_namespace_is_entering(const struct engine_client *c);
-/* Lets waiting clients in, or closes them. */
-void engine_namespaces_tick(struct engine *e);
-/* Stops counting the client for max-clients. */
-void engine_client_unlimit(struct engine_client *c);
-void engine_namespaces_reset(struct engine *e);
-void engine_namespaces_fini(struct engine *e);
-void engine_scope_save(const struct engine_client *c, struct cb_buf *out);
-void engine_scope_restore(struct engine_client *c, struct cb_reader *in);
 
 /* --- engine_ahead.c --- */
 /* `line` was a reserve and has become a request. `rest` is the input behind it. */

@@ -6,6 +6,7 @@
  * of each by a connection that has not reserved it. At worst, a job runs twice. */
 #include "common/base/cb_hash.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 /* Limits the time in which a legitimate delete of a new job can be taken for a late one. */
 #define GUARD_NS (3600 * CB_NS_PER_S)

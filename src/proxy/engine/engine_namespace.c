@@ -2,13 +2,13 @@
  *
  * A tube gets its full name directly after the parser, and loses the prefix in a reply.
  * The rest of the engine sees only full names. The nodes check job ids. */
+#include "proxy/engine/engine_namespace.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
 #include "proxy/engine/engine_error.h"
 #include "proxy/engine/engine_handover.h"
-#include "proxy/engine/engine_internal.h"
 
 /* Covers an election, and the time that a new cluster takes to raise its feature level. */
 #define WAIT_NS (5 * CB_NS_PER_S)
@@ -102,7 +102,7 @@ static void enter(struct engine_client *c)
 {
     struct engine *e = c->engine;
     struct engine_namespace *ns = c->scope.ns;
-    if (e->refuses_clients) {
+    if (engine_namespace_is_refused(c)) {
         c->scope.is_refused = true;
         return;
     }
@@ -192,6 +192,19 @@ bool engine_client_change_scope(struct engine_client *c, const struct bs_scope *
 struct cb_span engine_namespace_name(const struct engine_client *c)
 {
     return c->scope.ns != NULL ? cb_span_str(c->scope.ns->name) : CB_SPAN_NULL;
+}
+
+bool engine_namespace_is_refused(const struct engine_client *c)
+{
+    struct cb_span rest = cb_buf_span(&c->engine->refused_namespaces);
+    for (const uint8_t *slash; rest.len > 0 && (slash = memchr(rest.ptr, '/', rest.len)) != NULL;) {
+        size_t len = (size_t)(slash - rest.ptr);
+        if (cb_span_eq(cb_span(rest.ptr, len), engine_namespace_name(c))) {
+            return true;
+        }
+        rest = cb_span(slash + 1, rest.len - len - 1);
+    }
+    return c->engine->refuses_clients;
 }
 
 struct cb_span engine_namespace_show(const struct engine_client *c, struct cb_span tube)

@@ -5,6 +5,7 @@
  * notes, and the next leader gets the tubes as requests (engine_conns_attached). */
 #include "common/base/cb_hash.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 /* Another proxy's client may ask for a new tube at once, so its first use waits for the leader. */
 #define RECENT_NS (60 * CB_NS_PER_S)
@@ -29,7 +30,8 @@ bool engine_note_tube(struct engine *e, struct cb_span tube)
 bool engine_note_early(struct engine_client *c)
 {
     struct engine *e = c->engine;
-    if (!engine_may_reply_early(e) || e->refuses_clients || e->early.n_notes == EARLY_NOTES_MAX) {
+    if (!engine_may_reply_early(e) || engine_namespace_is_refused(c) ||
+        e->early.n_notes == EARLY_NOTES_MAX) {
         return false;
     }
     const struct wire_read wire = {

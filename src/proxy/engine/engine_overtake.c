@@ -9,6 +9,7 @@
 #include "common/base/cb_math.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 static bool is_reserve(enum bs_op op)
 {

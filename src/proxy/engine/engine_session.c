@@ -2,6 +2,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 /* How long a read that the node answered with `again` waits for its next try. */
 #define READ_RETRY_NS (20 * CB_NS_PER_MS)

@@ -1,5 +1,6 @@
 /* The texts of stats, stats-tube and stats-job: the cluster's numbers, the process's facts. */
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_namespace.h"
 
 _Static_assert((int)BS_COUNTER_COUNT == (int)WIRE_COUNTER_COUNT, "both from cb_counter.def");
 
@@ -58,6 +59,7 @@ static void write_tube(const struct engine_client *c, struct cb_buf *out, struct
     if (c->scope.ns != NULL) {
         s.name = engine_namespace_show(c, s.name);
         s.namespace_jobs = s.namespace_timeouts = s.is_namespace = 0;
+        s.namespace_max_jobs = s.namespace_max_bytes = 0;
     }
     bs_yaml_stats_tube(out, &s);
 }

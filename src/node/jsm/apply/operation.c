@@ -1,6 +1,7 @@
 /* An operator's operations. They belong to no session, so nothing filters out a resent one. Each is
  * idempotent instead. */
 #include "node/jsm/apply/apply.h"
+#include "node/jsm/features/capacity.h"
 #include "node/jsm/features/lease.h"
 #include "node/jsm/features/operator.h"
 #include "node/jsm/features/pause.h"
@@ -33,6 +34,8 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
         return jsm_operator_change_job(m, cmd);
     case CB_OP_TUBE_PAUSE:
         return jsm_pause_operate(m, cmd);
+    case CB_OP_NAMESPACE_CAPS:
+        return jsm_caps_set(m, cmd);
     case CB_OP_SCHEDULES_SET:
         return jsm_schedules_set(m, cmd);
     case CB_OP_SCHEDULE_STEP:

@@ -1,5 +1,7 @@
 #include "node/jsm/jsm_seed.h"
 
+#include "common/base/cb_caps.h"
+#include "node/jsm/features/capacity.h"
 #include "node/jsm/features/pause.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
@@ -71,6 +73,14 @@ void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version)
             .op = CB_OP_POLICIES_SET, .position = m->policies->version, .body = set};
         jsm_seed_level(m, cb_command_level(&command), version);
         CB_ASSERT(jsm_policies_set(m, &command).code != CB_REPLY_REFUSED);
+    }
+}
+
+void jsm_seed_caps(struct jsm *m, struct cb_span list, const char *version)
+{
+    for (struct cb_caps caps; cb_caps_take(&list, &caps);) {
+        jsm_seed_level(m, cb_op_specs[CB_OP_NAMESPACE_CAPS].level, version);
+        jsm_caps_store(m, caps.ns, (struct jsm_amount){caps.jobs, caps.bytes});
     }
 }
 

@@ -1,6 +1,8 @@
 /* Estimates the work of an item, so that the leader can limit that of an entry. */
+#include "node/jsm/features/failure.h"
 #include "node/jsm/features/namespace.h"
 #include "node/jsm/features/unique.h"
+#include "node/jsm/features/window.h"
 #include "node/jsm/views/views.h"
 
 /* A kick may first finish a bulk kick of its own size. It also makes the next put of a unique key
@@ -15,6 +17,12 @@ static uint64_t kick_steps(const struct jsm *m, const struct jsm_conn *c, uint64
 static uint64_t watch_steps(const struct jsm *m, const struct jsm_conn *c)
 {
     return c->n_watches / m->limits_max.watches_per_step;
+}
+
+/* A new namespace is looked for in all tubes, windows and origins of dead letters. */
+static uint64_t opening_steps(const struct jsm *m)
+{
+    return (uint64_t)m->n_tubes + m->windows->by_size.len + m->failure_index->origins.len;
 }
 
 static uint64_t item_steps(const struct jsm *m, const struct jsm_item *item)
@@ -45,7 +53,8 @@ static uint64_t item_steps(const struct jsm *m, const struct jsm_item *item)
     case CB_OP_SCHEDULE_STEP:
         return CB_DUE_PER_ENTRY_MAX / 512; /* its job is larger than the item */
     case CB_OP_NAMESPACE_OPEN:
-        return jsm_namespace_find(m, cmd->tube) == NULL ? m->n_tubes : 0;
+    case CB_OP_NAMESPACE_CAPS:
+        return jsm_namespace_find(m, cmd->tube) == NULL ? opening_steps(m) : 0;
     case CB_OP_POLICIES_SET:
         return m->n_tubes;
     default:

@@ -1,5 +1,8 @@
 #include "node/jsm/features/capacity.h"
 
+#include "common/base/cb_caps.h"
+#include "common/base/cb_namespace.h"
+#include "node/jsm/features/namespace.h"
 #include "node/jsm/features/policy.h"
 
 void jsm_capacity_init(struct jsm *m)
@@ -12,11 +15,23 @@ void jsm_capacity_fini(struct jsm *m)
     cb_account_free(&m->memory.jobs, m->admission, sizeof(*m->admission));
 }
 
+/* A cap of 0 is none. */
+static bool fits_caps(struct jsm_amount held, struct jsm_amount caps, uint64_t jobs, uint64_t bytes)
+{
+    bool fits = caps.bytes == 0 || (held.bytes <= caps.bytes && bytes <= caps.bytes - held.bytes);
+    return fits && (caps.jobs == 0 || jobs == 0 || held.jobs + jobs <= caps.jobs);
+}
+
 static bool is_within(const struct jsm *m, uint64_t jobs, uint64_t bytes)
 {
     const struct jsm_capacity *l = &m->admission->capacity;
-    bool fits = l->bytes == 0 || (m->body_bytes <= l->bytes && bytes <= l->bytes - m->body_bytes);
-    return fits && (l->jobs == 0 || jobs == 0 || m->jobs.len + jobs <= l->jobs);
+    return fits_caps((struct jsm_amount){m->jobs.len, m->body_bytes},
+                     (struct jsm_amount){l->jobs, l->bytes}, jobs, bytes);
+}
+
+static bool fits_namespace(const struct jsm_namespace *ns, uint64_t jobs, uint64_t bytes)
+{
+    return fits_caps(ns->counts.amount, jsm_namespace_caps(ns), jobs, bytes);
 }
 
 static bool admit(struct jsm *m, uint64_t jobs, uint64_t bytes)
@@ -48,14 +63,28 @@ bool jsm_job_fits(const struct jsm *m, struct cb_span tube, uint64_t body_len)
     const struct jsm_tube empty = {.policy = jsm_policy_for(m, tube)};
     const struct jsm_tube *t = jsm_tube_find(m, tube);
     return !m->admission->is_short_of_space && is_within(m, 1, body_len) &&
-           exceeded_cap(t != NULL ? t : &empty, 1, body_len) == NULL;
+           exceeded_cap(t != NULL ? t : &empty, 1, body_len) == NULL &&
+           fits_namespace(jsm_namespace_for(m, tube), 1, body_len);
+}
+
+static bool may_keep_tube(struct jsm *m, const struct jsm_namespace *ns)
+{
+    return !jsm_exceeds(m, JSM_LIMIT_TUBES, m->n_tubes_by_use[JSM_USE_JOBS] + 1) &&
+           jsm_namespace_may_take_tube(m, ns);
 }
 
 bool jsm_exceeds_tubes(const struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
     return t->catalog.root == NULL && jsm_has(m, JSM_RULE_TUBE_LIMIT_FOR_PUTS) &&
-           jsm_exceeds(m, JSM_LIMIT_TUBES, m->n_tubes_by_use[JSM_USE_JOBS] + 1);
+           !may_keep_tube(m, jsm_namespace_of(t));
+}
+
+bool jsm_exceeds_empty_tubes(const struct jsm *m, struct cb_span tube)
+{
+    const struct jsm_namespace *ns = jsm_namespace_for(m, tube);
+    uint64_t max_jobs = jsm_namespace_caps(ns).jobs;
+    return max_jobs != 0 && ns->counts.tubes_by_use[JSM_USE_JOBS] > max_jobs;
 }
 
 bool jsm_admit_put(struct jsm_put *p, uint64_t jobs, uint64_t bytes)
@@ -66,10 +95,13 @@ bool jsm_admit_put(struct jsm_put *p, uint64_t jobs, uint64_t bytes)
     }
     if (admit(m, jobs, bytes) && !jsm_exceeds_tubes(p->tube)) {
         const struct cb_policy_value *cap = exceeded_cap(p->tube, jobs, bytes);
-        if (cap == NULL) {
+        if (cap != NULL) {
+            jsm_policy_count(m, cap, CB_ACTION_REFUSED);
+        } else if (p->tube->ns == NULL || fits_namespace(p->tube->ns, jobs, bytes)) {
             return true;
+        } else {
+            p->tube->ns->puts_refused++;
         }
-        jsm_policy_count(m, cap, CB_ACTION_REFUSED);
     }
     jsm_reply(p->conn, p->request, JSM_OUT_OF_MEMORY);
     return false;
@@ -86,7 +118,37 @@ bool jsm_admit_tube(struct jsm *m, struct cb_span name)
     }
     return m->admission->is_short_of_space
                ? n <= m->limits_max.max[JSM_LIMIT_TUBES] / SHARE_WHEN_FULL
-               : !jsm_exceeds(m, JSM_LIMIT_TUBES, n);
+               : may_keep_tube(m, jsm_namespace_for(m, name));
+}
+
+/* ---- the caps of a namespace ---- */
+
+void jsm_caps_store(struct jsm *m, struct cb_span name, struct jsm_amount caps)
+{
+    jsm_namespace_open(m, name);
+    struct jsm_tube *first = jsm_namespace_find(m, name)->tubes[0];
+    first->namespace_max_jobs = caps.jobs;
+    first->namespace_max_bytes = caps.bytes;
+    jsm_mark(m, &first->stored);
+}
+
+struct cb_reply jsm_caps_set(struct jsm *m, const struct cb_command *cmd)
+{
+    uint8_t text[CB_TUBE_NAME_MAX];
+    const struct jsm_amount old = jsm_namespace_caps(jsm_namespace_find(m, cmd->tube));
+    const struct jsm_amount caps = {(cmd->count & CB_CAPS_JOBS) != 0 ? cmd->id : old.jobs,
+                                    (cmd->count & CB_CAPS_BYTES) != 0 ? cmd->position : old.bytes};
+    struct cb_reply reply = {.code = CB_REPLY_DONE, .id = old.jobs, .count = old.bytes};
+    if (caps.jobs == old.jobs && caps.bytes == old.bytes) {
+        reply.code = CB_REPLY_REPEATED;
+    } else if ((cmd->count & CB_CAPS_IF_NONE) != 0 && (old.jobs | old.bytes) != 0) {
+        reply.code = CB_REPLY_REFUSED;
+    } else if (!jsm_admit_tube(m, cb_namespace_join(cmd->tube, cb_span_str("default"), text))) {
+        reply.code = CB_REPLY_FULL;
+    } else {
+        jsm_caps_store(m, cmd->tube, caps);
+    }
+    return reply;
 }
 
 /* ---- reads ---- */

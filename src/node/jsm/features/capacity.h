@@ -1,5 +1,5 @@
 /* Decides whether there is space for a put or a new tube: the cluster's capacity and disk space,
- * the limit of tubes, and a tube's `max-jobs` and `max-bytes`.
+ * the limit of tubes, and the `max-jobs` and `max-bytes` of a tube and of its namespace.
  *
  * Owns:     what the leader has last logged about the cluster's space.
  * Threads:  one. */
@@ -24,7 +24,16 @@ bool jsm_admit_job(struct jsm *m, uint64_t body_len);
 bool jsm_admit_tube(struct jsm *m, struct cb_span name);
 /* Returns true if the tube has no job, and the limit of tubes forbids keeping another one. */
 bool jsm_exceeds_tubes(const struct jsm_tube *t);
-/* Returns true if one more job fits into the cluster and the tube, which need not exist. */
+/* Returns true if the tube's namespace keeps more tubes than it may have jobs. Without this, its
+ * pauses of empty tubes could take any amount of memory. */
+bool jsm_exceeds_empty_tubes(const struct jsm *m, struct cb_span tube);
+/* Returns true if one more job fits into the cluster, the namespace and the tube, which need not
+ * exist. */
 bool jsm_job_fits(const struct jsm *m, struct cb_span tube, uint64_t body_len);
+
+/* Applies NAMESPACE_CAPS. */
+struct cb_reply jsm_caps_set(struct jsm *m, const struct cb_command *cmd);
+/* Opens the namespace if necessary, and sets both caps. */
+void jsm_caps_store(struct jsm *m, struct cb_span name, struct jsm_amount caps);
 
 #endif

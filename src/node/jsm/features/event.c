@@ -3,6 +3,7 @@
 #include "common/base/cb_peer.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/group.h"
+#include "node/jsm/features/namespace.h"
 #include "node/jsm/features/policy.h"
 
 /* The step for a job that has entered a state. The end of a run has its own event. */
@@ -65,11 +66,15 @@ static struct cb_span kept_in(const struct jsm_job *j)
 
 static struct jsm_event event_of(const struct jsm_job *j, enum cb_step step, struct cb_span kept)
 {
+    const struct jsm_namespace *ns = kept.len == 0 || kept.ptr == jsm_tube_name(j->tube).ptr
+                                         ? jsm_namespace_of(j->tube)
+                                         : jsm_namespace_for(j->tube->machine, kept);
     return (struct jsm_event){.step = step,
                               .id = j->id,
                               .attempt = j->reserves,
                               .tube = jsm_tube_name(j->tube),
                               .kept_in = kept,
+                              .ns = jsm_namespace_name(ns),
                               .group = jsm_group_name_of(j),
                               .body = jsm_body_span(j->body),
                               .created_ns = j->created_ns,

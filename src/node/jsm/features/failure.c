@@ -2,6 +2,7 @@
 
 #include "node/jsm/features/failure_origin.h"
 #include "node/jsm/index/idset.h"
+#include "node/jsm/seam/seam.h"
 
 void jsm_failures_init(struct jsm *m)
 {
@@ -10,6 +11,7 @@ void jsm_failures_init(struct jsm *m)
         cb_map_init_charged(&m->failure_index->in_condition[i], &m->memory.jobs);
     }
     cb_map_init_charged(&m->failure_index->origins, &m->memory.jobs);
+    cb_list_init(&m->failure_index->all_origins);
     m->failure_index->max_origin_ids = JSM_ORIGIN_IDS_MAX;
 }
 
@@ -36,8 +38,13 @@ void jsm_failure_record(struct jsm_job *j, uint32_t cause)
 void jsm_failure_set_origin(struct jsm_job *j, struct cb_span name)
 {
     struct jsm_extras *x = jsm_extras_edit(j);
+    if (x->origin_tube == NULL && name.len == 0) {
+        return;
+    }
+    jsm_on_origin_changing(j);
     jsm_origin_remove(j->tube->machine, x->origin_tube, j->id);
     x->origin_tube = jsm_origin_add(j->tube->machine, name, j->id);
+    jsm_on_origin_changed(j);
 }
 
 struct cb_span jsm_failure_origin(const struct jsm_job *j)

@@ -11,7 +11,8 @@
 struct jsm_failure_index {
     struct cb_map in_condition[CB_CONDITION_END - 1]; /* [condition - 1]: an index/idset.h */
     struct cb_map origins;                            /* by the hash of the name */
-    uint64_t n_origin_ids;                            /* in the trees of all origins */
+    struct cb_list all_origins;
+    uint64_t n_origin_ids;   /* in the trees of all origins */
     uint64_t max_origin_ids; /* JSM_ORIGIN_IDS_MAX, unless a test lowers it */
 };
 

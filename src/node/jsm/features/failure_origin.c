@@ -67,6 +67,7 @@ struct jsm_origin *jsm_origin_add(struct jsm *m, struct cb_span name, uint64_t i
         o = cb_account_calloc(&m->memory.jobs, sizeof(*o) + name.len);
         o->len = name.len;
         memcpy(o->name, name.ptr, name.len);
+        cb_list_push_back(&m->failure_index->all_origins, &o->link);
         if (cb_map_get(&m->failure_index->origins, key) == NULL) {
             cb_map_put(&m->failure_index->origins, key, o);
         }
@@ -99,6 +100,7 @@ void jsm_origin_remove(struct jsm *m, struct jsm_origin *o, uint64_t id)
         if (cb_map_get(&m->failure_index->origins, key) == o) {
             (void)cb_map_remove(&m->failure_index->origins, key);
         }
+        cb_list_remove(&o->link);
         cb_account_free(&m->memory.jobs, o, sizeof(*o) + o->len);
     }
 }

@@ -8,7 +8,7 @@
 #ifndef CB_NODE_JSM_FEATURES_FAILURE_ORIGIN_H
 #define CB_NODE_JSM_FEATURES_FAILURE_ORIGIN_H
 
-#include "node/jsm/jsm.h"
+#include "node/jsm/queue/machine.h"
 
 /* Limits the ids in all trees, to 8 MiB. */
 #define JSM_ORIGIN_IDS_MAX (1u << 18)
@@ -21,7 +21,9 @@ struct jsm_origin_node {
 
 struct jsm_origin {
     struct jsm_origin_node *ids;
-    uint64_t n_unindexed; /* jobs that came at the limit */
+    uint64_t n_unindexed;     /* jobs that came at the limit */
+    struct cb_list link;      /* in jsm_failure_index.all_origins */
+    struct jsm_amount amount; /* of its jobs; namespace_share.c counts them */
     size_t len;
     uint8_t name[];
 };

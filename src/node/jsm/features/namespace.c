@@ -1,6 +1,9 @@
 #include "node/jsm/features/namespace.h"
 
 #include "common/base/cb_namespace.h"
+#include "common/base/cb_schedule.h"
+#include "common/base/cb_sort.h"
+#include "node/jsm/seam/seam.h"
 
 static struct jsm_tube *find_default(const struct jsm *m, struct cb_span name)
 {
@@ -28,9 +31,51 @@ static void append(struct jsm_namespace *ns, struct jsm_tube *t)
     ns->tubes[t->ns_place] = t;
 }
 
+static void set_open_count(struct jsm *m, uint32_t n)
+{
+    struct jsm_namespaces *all = m->namespaces;
+    all->open = cb_account_realloc(&m->memory.tubes, all->open,
+                                   all->n_open * sizeof(struct jsm_namespace *),
+                                   n * sizeof(struct jsm_namespace *));
+    all->n_open = n;
+}
+
 static void create_index(struct jsm_tube *first)
 {
-    append(cb_account_calloc(&first->machine->memory.tubes, sizeof(struct jsm_namespace)), first);
+    struct jsm *m = first->machine;
+    append(cb_account_calloc(&m->memory.tubes, sizeof(struct jsm_namespace)), first);
+    set_open_count(m, m->namespaces->n_open + 1);
+    m->namespaces->open[m->namespaces->n_open - 1] = first->ns;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return cb_schedule_compare_names(jsm_namespace_name(*(const struct jsm_namespace *const *)a),
+                                     jsm_namespace_name(*(const struct jsm_namespace *const *)b));
+}
+
+bool jsm_namespace_precedes(const struct jsm_namespace *a, const struct jsm_namespace *b)
+{
+    return compare_names(&a, &b) < 0;
+}
+
+static void finish_opening(struct jsm *m)
+{
+    cb_sort(m->namespaces->open, m->namespaces->n_open, sizeof(struct jsm_namespace *),
+            compare_names);
+    jsm_on_namespace_opened(m);
+}
+
+struct jsm_namespace *jsm_namespace_for(const struct jsm *m, struct cb_span tube)
+{
+    const struct jsm_tube *first =
+        m->namespaces->n_open > 0 ? find_default(m, cb_namespace_of(tube)) : NULL;
+    return first != NULL ? jsm_namespace_of(first) : &m->namespaces->outside;
+}
+
+struct cb_span jsm_namespace_name(const struct jsm_namespace *ns)
+{
+    return ns->n_tubes > 0 ? cb_namespace_of(jsm_tube_name(ns->tubes[0])) : CB_SPAN_NULL;
 }
 
 void jsm_namespace_add_tube(struct jsm_tube *t)
@@ -74,16 +119,17 @@ void jsm_namespace_open(struct jsm *m, struct cb_span name)
             jsm_namespace_add_tube(t);
         }
     }
+    finish_opening(m);
 }
 
 bool jsm_namespaces_load_done(struct jsm *m)
 {
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         struct jsm_tube *t = m->tubes[i];
-        if (t->is_namespace == 0) {
+        if (t->is_namespace == 0 && (t->namespace_max_jobs | t->namespace_max_bytes) == 0) {
             continue;
         }
-        if (find_default(m, cb_namespace_of(jsm_tube_name(t))) != t) {
+        if (t->is_namespace == 0 || find_default(m, cb_namespace_of(jsm_tube_name(t))) != t) {
             return false;
         }
         create_index(t);
@@ -91,10 +137,18 @@ bool jsm_namespaces_load_done(struct jsm *m)
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         jsm_namespace_add_tube(m->tubes[i]);
     }
+    if (m->namespaces->n_open > 0) {
+        finish_opening(m);
+    }
     return true;
 }
 
-void jsm_namespaces_fini(struct jsm *m)
+void jsm_namespaces_init(struct jsm *m)
+{
+    m->namespaces = cb_account_calloc(&m->memory.jobs, sizeof(*m->namespaces));
+}
+
+void jsm_namespaces_close(struct jsm *m)
 {
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         struct jsm_tube *t = m->tubes[i];
@@ -104,6 +158,12 @@ void jsm_namespaces_fini(struct jsm *m)
         }
         t->ns = NULL;
     }
+    set_open_count(m, 0);
+}
+
+void jsm_namespaces_fini(struct jsm *m)
+{
+    cb_account_free(&m->memory.jobs, m->namespaces, sizeof(*m->namespaces));
 }
 
 /* ---- statistics ---- */

@@ -6,7 +6,11 @@
 static bool admit(struct jsm *m, struct cb_span name)
 {
     const struct jsm_tube *t = jsm_tube_find(m, name);
-    return t != NULL ? jsm_pause_keeps_tube(t) || !jsm_exceeds_tubes(t) : jsm_admit_tube(m, name);
+    if (t != NULL && (jsm_pause_keeps_tube(t) || jsm_tube_n_jobs(t) > 0)) {
+        return true;
+    }
+    return (t != NULL ? !jsm_exceeds_tubes(t) : jsm_admit_tube(m, name)) &&
+           !jsm_exceeds_empty_tubes(m, name);
 }
 
 static void set_pause(struct jsm *m, const struct cb_command *cmd)

@@ -3,6 +3,7 @@
 #include "node/jsm/features/window.h"
 
 #include "common/base/cb_tube_name.h"
+#include "node/jsm/features/namespace.h"
 #include "node/jsm/features/policy.h"
 
 /* A busy cluster purges with the entries that it writes anyway. */
@@ -16,20 +17,99 @@ static struct jsm_window *window_of(const struct cb_heap_node *n)
 }
 
 /* The first one loses a put when the table is full. */
-static bool window_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+static bool loses_before(const struct jsm_window *x, const struct jsm_window *y)
 {
-    const struct jsm_window *x = window_of(a);
-    const struct jsm_window *y = window_of(b);
     if (x->is_closed != y->is_closed) {
         return x->is_closed;
     }
     return x->n_puts != y->n_puts ? x->n_puts > y->n_puts : x->id < y->id;
 }
 
+static bool window_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    return loses_before(window_of(a), window_of(b));
+}
+
 static struct cb_span tube_of(const struct jsm_window *w)
 {
     return cb_span(w->tube, w->tube_len);
 }
+
+/* ---- the windows of each namespace ---- */
+
+static struct jsm_window *window_in_share(const struct cb_heap_node *n)
+{
+    return CB_CONTAINER(n, struct jsm_window, share_node);
+}
+
+static bool window_in_share_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    return loses_before(window_in_share(a), window_in_share(b));
+}
+
+static const struct jsm_namespace *share_of(const struct cb_heap_node *n)
+{
+    return CB_CONTAINER(n, const struct jsm_namespace, window_node);
+}
+
+static bool share_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    const struct jsm_namespace *x = share_of(a);
+    const struct jsm_namespace *y = share_of(b);
+    return x->n_remembered != y->n_remembered ? x->n_remembered > y->n_remembered
+                                              : jsm_namespace_precedes(x, y);
+}
+
+static void join_share(struct jsm *m, struct jsm_window *w, struct jsm_namespace *share)
+{
+    if (share->windows_by_size.len == 0) {
+        cb_heap_init(&share->windows_by_size, window_in_share_less, &m->memory.windows);
+        cb_heap_node_init(&share->window_node);
+        cb_heap_insert(&m->windows->by_namespace, &share->window_node);
+    }
+    w->share = share;
+    cb_heap_node_init(&w->share_node);
+    cb_heap_insert(&share->windows_by_size, &w->share_node);
+    share->n_remembered += w->n_puts;
+    cb_heap_update(&m->windows->by_namespace, &share->window_node);
+}
+
+static void leave_share(struct jsm *m, struct jsm_window *w)
+{
+    struct jsm_namespace *share = w->share;
+    cb_heap_remove(&share->windows_by_size, &w->share_node);
+    share->n_remembered -= w->n_puts;
+    cb_heap_update(&m->windows->by_namespace, &share->window_node);
+    if (share->windows_by_size.len == 0) {
+        cb_heap_fini(&share->windows_by_size);
+        cb_heap_remove(&m->windows->by_namespace, &share->window_node);
+    }
+}
+
+/* Adds to the window's puts, and puts it in its place in all heaps. */
+static void resize(struct jsm *m, struct jsm_window *w, int by)
+{
+    w->n_puts += (uint32_t)by;
+    w->share->n_remembered += (uint64_t)by;
+    cb_heap_update(&m->windows->by_size, &w->node);
+    cb_heap_update(&w->share->windows_by_size, &w->share_node);
+    cb_heap_update(&m->windows->by_namespace, &w->share->window_node);
+}
+
+void jsm_windows_regroup(struct jsm *m)
+{
+    CB_LIST_FOREACH(it, &m->windows->all)
+    {
+        struct jsm_window *w = CB_CONTAINER(it, struct jsm_window, link);
+        struct jsm_namespace *share = jsm_namespace_for(m, tube_of(w));
+        if (share != w->share) {
+            leave_share(m, w);
+            join_share(m, w, share);
+        }
+    }
+}
+
+/* ---- opening and closing a window ---- */
 
 /* The two keys remember puts of different types, so they must never share a slot of a map. */
 static uint64_t slot_of(uint64_t value, unsigned key)
@@ -55,6 +135,7 @@ create_window(struct jsm *m, uint64_t id, struct cb_span tube, unsigned key, boo
     cb_list_push_back(&m->windows->all, &w->link);
     cb_heap_node_init(&w->node);
     cb_heap_insert(&m->windows->by_size, &w->node);
+    join_share(m, w, jsm_namespace_for(m, tube));
     if (!is_closed) {
         cb_map_put(&m->windows->open_by_name, name_slot(tube, key), w);
     }
@@ -90,7 +171,7 @@ static void close_window(struct jsm *m, struct jsm_window *w)
 {
     (void)cb_map_remove(&m->windows->open_by_name, name_slot(tube_of(w), w->key));
     w->is_closed = true;
-    cb_heap_update(&m->windows->by_size, &w->node);
+    resize(m, w, 0);
     jsm_mark(m, &w->stored);
 }
 
@@ -101,6 +182,7 @@ static void destroy_window(struct jsm *m, struct jsm_window *w)
     }
     jsm_record_delete(m, &w->stored);
     cb_heap_remove(&m->windows->by_size, &w->node);
+    leave_share(m, w);
     cb_list_remove(&w->link);
     cb_account_free(&m->memory.windows, w, sizeof(*w) + w->tube_len);
 }
@@ -192,8 +274,7 @@ static void add(struct jsm *m, struct jsm_remembered *r, struct jsm_window *w)
     jsm_stored_init(&r->stored, w->id == 0 ? JSM_RECORD_OLD_PUT : JSM_RECORD_PUT);
     r->window = w;
     cb_list_push_back(&w->puts, &r->link);
-    w->n_puts++;
-    cb_heap_update(&all->by_size, &w->node);
+    resize(m, w, 1);
     cb_heap_node_init(&r->node);
     cb_heap_insert(&all->by_end, &r->node);
     if (sibling != NULL) {
@@ -233,8 +314,7 @@ void jsm_remembered_forget(struct jsm *m, struct jsm_remembered *r)
     cb_list_remove(&r->link);
     cb_account_free(&m->memory.windows, r->slow, r->n_slow * sizeof(*r->slow));
     cb_account_free(&m->memory.windows, r, size_of(w->key));
-    w->n_puts--;
-    cb_heap_update(&m->windows->by_size, &w->node);
+    resize(m, w, -1);
     if (w->n_puts == 0) {
         destroy_window(m, w);
     }
@@ -257,13 +337,20 @@ void jsm_remembered_evict(struct jsm *m, struct jsm_remembered *r)
     jsm_remembered_forget(m, r);
 }
 
-/* The tube with the most puts pays, so that a busy tube cannot turn off the window of another. */
+/* Of the namespace with the most puts, the tube with the most pays. So neither a busy tube nor many
+ * small ones can turn off the window of another. */
 static struct jsm_remembered *first_to_evict(const struct jsm *m)
 {
     struct jsm_remembered *first_to_end = put_of(cb_heap_top(&m->windows->by_end));
-    return !jsm_has(m, JSM_RULE_EVICT_FROM_LARGEST) || first_to_end->until_ns <= m->now_ns
-               ? first_to_end
-               : oldest_of(window_of(cb_heap_top(&m->windows->by_size)));
+    if (!jsm_has(m, JSM_RULE_EVICT_FROM_LARGEST) || first_to_end->until_ns <= m->now_ns) {
+        return first_to_end;
+    }
+    const struct jsm_window *w = window_of(cb_heap_top(&m->windows->by_size));
+    if (!w->is_closed && jsm_has(m, JSM_RULE_EVICT_FROM_NAMESPACE)) {
+        const struct jsm_namespace *largest = share_of(cb_heap_top(&m->windows->by_namespace));
+        w = window_in_share(cb_heap_top(&largest->windows_by_size));
+    }
+    return oldest_of(w);
 }
 
 struct jsm_remembered *jsm_remember(const struct jsm_tube *t,
@@ -401,6 +488,7 @@ void jsm_windows_init(struct jsm *m)
     cb_map_init_charged(&all->open_by_body, memory);
     cb_map_init_charged(&all->recent_by_body, memory);
     cb_heap_init(&all->by_size, window_less, memory);
+    cb_heap_init(&all->by_namespace, share_less, memory);
     cb_heap_init(&all->by_end, put_less, memory);
     cb_map_init_charged(&all->open_by_name, memory);
     cb_map_init_charged(&all->by_job, memory);
@@ -421,6 +509,7 @@ void jsm_windows_fini(struct jsm *m)
         destroy_window(m, window_of(cb_heap_top(&all->by_size)));
     }
     cb_heap_fini(&all->by_size);
+    cb_heap_fini(&all->by_namespace);
     cb_heap_fini(&all->by_end);
     cb_map_fini(&all->open_by_name);
     cb_map_fini(&all->by_job);

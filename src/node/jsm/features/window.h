@@ -13,6 +13,7 @@
 struct jsm_windows {
     struct cb_list all;
     struct cb_heap by_size;
+    struct cb_heap by_namespace; /* those with windows; the first has the most puts */
     struct cb_map open_by_name;
     struct cb_map loading;    /* windows by id, until jsm_load_done */
     struct cb_heap by_end;    /* all puts */
@@ -34,9 +35,11 @@ struct jsm_windows {
 struct jsm_window {
     struct jsm_stored stored;
     uint64_t id; /* 0: the puts from before JSM_RULE_WINDOW_PER_TUBE, whose tube is unknown */
-    struct cb_list link;      /* in jsm_windows.all */
-    struct cb_list puts;      /* oldest first; never empty */
-    struct cb_heap_node node; /* in jsm_windows.by_size */
+    struct cb_list link;            /* in jsm_windows.all */
+    struct cb_list puts;            /* oldest first; never empty */
+    struct cb_heap_node node;       /* in jsm_windows.by_size */
+    struct cb_heap_node share_node; /* in share->windows_by_size */
+    struct jsm_namespace *share;    /* of its tube */
     uint32_t n_puts;
     uint8_t key;    /* CB_POLICY_DEDUP_WINDOW or CB_POLICY_RESEND_WINDOW */
     bool is_closed; /* the key was removed, so the puts only wait to be purged */
@@ -139,6 +142,8 @@ void jsm_windows_forget_body(struct jsm *m, uint64_t id);
 void jsm_windows_note_timeout(const struct jsm_job *j);
 /* Closes the windows whose key is off in `to`. */
 void jsm_windows_close(struct jsm *m, const struct cb_policies *from, const struct cb_policies *to);
+/* Moves the windows of namespaces that have been opened into them. */
+void jsm_windows_regroup(struct jsm *m);
 /* Forgets some of the puts that are not valid, or that exceed a lowered limit. */
 void jsm_windows_purge(struct jsm *m);
 /* Returns the stamp at which purging is worth an entry of its own. */

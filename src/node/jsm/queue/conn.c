@@ -12,10 +12,12 @@ void jsm_conn_use(struct jsm_conn *c, struct jsm_tube *t)
         return;
     }
     t->n_using++;
+    jsm_on_tube_clients_changed(t, 1, 0);
     c->used = t;
     jsm_tube_update_use(t);
     if (old != NULL) {
         old->n_using--;
+        jsm_on_tube_clients_changed(old, -1, 0);
         jsm_tube_end_if_unused(old);
     }
     jsm_mark(t->machine, &c->stored);
@@ -73,6 +75,7 @@ void jsm_conn_watch(struct jsm_conn *c, struct jsm_tube *t)
     t->machine->n_watches++;
     map_added(c);
     t->n_watching++;
+    jsm_on_tube_clients_changed(t, 0, 1);
     jsm_tube_update_use(t);
     jsm_mark(t->machine, &c->stored);
 }
@@ -86,9 +89,16 @@ bool jsm_conn_may_watch_more(const struct jsm_conn *c)
     if (!jsm_has(m, JSM_RULE_WATCH_LIMIT)) {
         return c->watch_bytes + OTHER_FIELDS_MAX < CB_STORE_VALUE_MAX;
     }
-    return c->n_watches < m->limits_max.few_watches ||
-           !(jsm_exceeds(m, JSM_LIMIT_WATCHES, c->n_watches + 1) ||
-             jsm_exceeds(m, JSM_LIMIT_ALL_WATCHES, m->n_watches + 1));
+    uint64_t limit = m->limit_now[JSM_LIMIT_ALL_WATCHES];
+    if (c->n_watches < m->limits_max.few_watches) {
+        /* A proxy grants the first ones by itself. The leader stops the others a quarter above the
+         * limit (budget_memory.c), but too late for those that are in flight. */
+        return c->n_watches < CB_TUBE_LIST_WATCHED_MAX ||
+               jsm_ask_may_take_watch(c, limit + limit / 4);
+    }
+    return !jsm_exceeds(m, JSM_LIMIT_WATCHES, c->n_watches + 1) &&
+           !jsm_exceeds(m, JSM_LIMIT_ALL_WATCHES, m->n_watches + 1) &&
+           jsm_ask_may_take_watch(c, limit);
 }
 
 uint32_t jsm_conn_watch_steps(const struct jsm_conn *c)
@@ -108,6 +118,7 @@ static void remove_watch(struct jsm_conn *c, struct jsm_watch *w)
     c->watch_bytes -= cb_varint_size(t->id);
     cb_account_free(&t->machine->memory.connections, w, sizeof(*w));
     t->n_watching--;
+    jsm_on_tube_clients_changed(t, 0, -1);
     jsm_tube_end_if_unused(t);
 }
 
@@ -158,6 +169,7 @@ static void leave_tubes(struct jsm_conn *c)
     }
     struct jsm_tube *used = c->used;
     used->n_using--;
+    jsm_on_tube_clients_changed(used, -1, 0);
     c->used = NULL;
     jsm_tube_end_if_unused(used);
 }

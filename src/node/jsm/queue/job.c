@@ -47,6 +47,7 @@ void jsm_job_set_body(struct jsm_job *j, struct jsm_body *b, struct cb_span byte
 static void drop_body(struct jsm_job *j)
 {
     struct jsm *m = j->tube->machine;
+    jsm_on_body_dropping(j);
     j->tube->body_bytes -= j->body->len;
     m->body_bytes -= j->body->len;
     jsm_body_unlist(m, j->body);

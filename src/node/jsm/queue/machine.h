@@ -27,6 +27,10 @@ enum jsm_tube_use {
     JSM_USE_NONE
 };
 
+struct jsm_amount {
+    uint64_t jobs, bytes; /* of their bodies */
+};
+
 struct jsm_accounts {
     struct cb_account jobs; /* and everything that has no account of its own */
     struct cb_account tubes, connections, windows, rates;

@@ -66,9 +66,7 @@ static void set_use(struct jsm_tube *t, enum jsm_tube_use use)
     m->n_tubes_by_use[old]--;
     m->n_tubes_by_use[use]++;
     t->use = (uint8_t)use;
-    if (old == JSM_USE_IDLE || use == JSM_USE_IDLE) {
-        jsm_on_tube_idle(t, use == JSM_USE_IDLE);
-    }
+    jsm_on_tube_use_changed(t, old);
 }
 
 struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name)

@@ -1,5 +1,6 @@
 #include "node/jsm/jsm_salvage.h"
 
+#include "common/base/cb_namespace.h"
 #include "node/jsm/records/records.h"
 
 static bool read_tube(struct cb_reader *r, struct jsm_salvaged *out)
@@ -7,6 +8,11 @@ static bool read_tube(struct cb_reader *r, struct jsm_salvaged *out)
     struct jsm_tube_fields f;
     bool is_valid = jsm_tube_fields_read(r, JSM_LEVEL_MAX, &f);
     out->name = f.name;
+    if (is_valid && cb_namespace_of(f.name).len > 0) {
+        out->caps = (struct cb_caps){cb_namespace_of(f.name),
+                                     cb_min(f.stats.namespace_max_jobs, CB_CAP_MAX),
+                                     cb_min(f.stats.namespace_max_bytes, CB_CAP_MAX)};
+    }
     out->until_ns = f.pause_until_ns;
     return is_valid;
 }

@@ -35,6 +35,7 @@ void jsm_on_machine_created(struct jsm *m)
     jsm_failures_init(m);
     jsm_all_groups_init(m);
     jsm_lease_init(m);
+    jsm_namespaces_init(m);
     jsm_policies_init(m);
     jsm_sources_init(m);
     jsm_schedules_init(m);
@@ -46,7 +47,7 @@ void jsm_on_machine_created(struct jsm *m)
 void jsm_on_machine_stopping(struct jsm *m)
 {
     jsm_windows_fini(m);
-    jsm_namespaces_fini(m);
+    jsm_namespaces_close(m);
 }
 
 void jsm_on_machine_destroyed(struct jsm *m)
@@ -58,6 +59,7 @@ void jsm_on_machine_destroyed(struct jsm *m)
     jsm_failures_fini(m);
     jsm_all_groups_fini(m);
     jsm_lease_fini(m);
+    jsm_namespaces_fini(m);
     jsm_policies_fini(m);
     jsm_sources_fini(m);
     jsm_schedules_fini(m);
@@ -137,6 +139,12 @@ void jsm_on_policies_changed(struct jsm *m)
     jsm_groups_catch_up(m);
 }
 
+void jsm_on_namespace_opened(struct jsm *m)
+{
+    jsm_namespaces_recount(m);
+    jsm_windows_regroup(m);
+}
+
 /* ---- tubes ---- */
 
 void jsm_on_tube_created(struct jsm_tube *t)
@@ -144,6 +152,7 @@ void jsm_on_tube_created(struct jsm_tube *t)
     t->policy = jsm_policy_for(t->machine, jsm_tube_name(t));
     jsm_expiry_tube_init(t);
     jsm_namespace_add_tube(t);
+    jsm_namespace_count_use(t, JSM_USE_NONE);
     jsm_activity_tube_begins(t);
 }
 
@@ -152,9 +161,17 @@ void jsm_on_tube_emptied(struct jsm_tube *t)
     cb_heap_fini(&t->expiring_jobs);
 }
 
-void jsm_on_tube_idle(struct jsm_tube *t, bool is_idle)
+void jsm_on_tube_use_changed(struct jsm_tube *t, enum jsm_tube_use old)
 {
-    jsm_throttle_set_idle(t, is_idle);
+    jsm_namespace_count_use(t, old);
+    if (old == JSM_USE_IDLE || t->use == JSM_USE_IDLE) {
+        jsm_throttle_set_idle(t, t->use == JSM_USE_IDLE);
+    }
+}
+
+void jsm_on_tube_clients_changed(const struct jsm_tube *t, int users, int watchers)
+{
+    jsm_namespace_count_clients(t, users, watchers);
 }
 
 void jsm_on_tube_resumed(struct jsm_tube *t)
@@ -191,6 +208,11 @@ void jsm_on_conn_created(struct jsm_conn *c)
 {
     cb_list_init(&c->open_puts);
     cb_list_init(&c->standbys);
+}
+
+bool jsm_ask_may_take_watch(const struct jsm_conn *c, uint64_t limit)
+{
+    return jsm_namespace_may_take_watch(c->used, limit);
 }
 
 void jsm_on_conn_status_changed(struct jsm_conn *c)
@@ -321,6 +343,7 @@ void jsm_on_put(struct jsm_put *p)
 void jsm_on_job_created(struct jsm_job *j)
 {
     cb_heap_node_init(&j->expiry_node);
+    jsm_namespace_charge(j, 1, 0);
 }
 
 static void set_extras(struct jsm_job *j, const struct cb_extras *x)
@@ -441,6 +464,7 @@ void jsm_on_run_starting(struct jsm_job *j)
 void jsm_on_job_moved(struct jsm_job *j, enum jsm_transition why, struct jsm_tube *from)
 {
     if (from != j->tube) {
+        jsm_namespace_follow_move(j, from);
         jsm_unique_remove(j, from);
         jsm_unique_add(j);
         jsm_group_follow_move(j);
@@ -470,6 +494,7 @@ void jsm_on_job_destroyed(struct jsm_job *j)
         jsm_group_free_member(j);
         jsm_extras_destroy(j);
     }
+    jsm_namespace_charge(j, -1, 0);
 }
 
 void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
@@ -537,6 +562,28 @@ void jsm_on_jobs_deferred(struct jsm_tube *t)
 void jsm_on_body_set(struct jsm_job *j, struct cb_span bytes)
 {
     jsm_failure_read_body(j, bytes);
+    jsm_namespace_charge(j, 0, (int64_t)bytes.len);
+}
+
+void jsm_on_body_dropping(struct jsm_job *j)
+{
+    jsm_namespace_charge(j, 0, -(int64_t)j->body->len);
+}
+
+/* A job that is being loaded has no body yet. */
+static int64_t body_len_of(const struct jsm_job *j)
+{
+    return j->body != NULL ? (int64_t)j->body->len : 0;
+}
+
+void jsm_on_origin_changing(struct jsm_job *j)
+{
+    jsm_namespace_charge(j, -1, -body_len_of(j));
+}
+
+void jsm_on_origin_changed(struct jsm_job *j)
+{
+    jsm_namespace_charge(j, 1, body_len_of(j));
 }
 
 void jsm_on_job_touching(struct jsm_job *j)

@@ -36,12 +36,17 @@ void jsm_on_policies_changing(struct jsm *m, const struct cb_policies *to);
 void jsm_on_tube_policy_set(struct jsm_tube *t, const struct cb_policy *old, bool is_change);
 void jsm_on_policies_changed(struct jsm *m);
 
+/* Reported by features/namespace.c. */
+void jsm_on_namespace_opened(struct jsm *m);
+
 /* ---- tubes ---- */
 
 void jsm_on_tube_created(struct jsm_tube *t);
 /* It has no job. This may be reported again. */
 void jsm_on_tube_emptied(struct jsm_tube *t);
-void jsm_on_tube_idle(struct jsm_tube *t, bool is_idle);
+void jsm_on_tube_use_changed(struct jsm_tube *t, enum jsm_tube_use old);
+/* It has so many more users and watchers. */
+void jsm_on_tube_clients_changed(const struct jsm_tube *t, int users, int watchers);
 void jsm_on_tube_resumed(struct jsm_tube *t);
 /* Its last job with a group has left; reported by features/group.c. */
 void jsm_on_groups_ended(struct jsm_tube *t);
@@ -53,6 +58,8 @@ enum jsm_tube_use jsm_ask_tube_use(const struct jsm_tube *t);
 /* ---- connections ---- */
 
 void jsm_on_conn_created(struct jsm_conn *c);
+/* Returns false if it may not have one more of the `limit` watches that all connections share. */
+bool jsm_ask_may_take_watch(const struct jsm_conn *c, uint64_t limit);
 /* It was half-closed, or its session was detached or attached. */
 void jsm_on_conn_status_changed(struct jsm_conn *c);
 /* Its session ends, so its last replies may not have arrived. */
@@ -111,6 +118,10 @@ void jsm_on_deferred_job_leaving(struct jsm_job *j);
 
 /* A new or loaded job reports this too. */
 void jsm_on_body_set(struct jsm_job *j, struct cb_span bytes);
+void jsm_on_body_dropping(struct jsm_job *j);
+/* Before and after a change of the tube that dead-lettered it; reported by features/failure.c. */
+void jsm_on_origin_changing(struct jsm_job *j);
+void jsm_on_origin_changed(struct jsm_job *j);
 void jsm_on_job_touching(struct jsm_job *j);
 void jsm_on_delay_changing(struct jsm_job *j);
 /* Its `reserves` went down, because the job never reached its worker. */

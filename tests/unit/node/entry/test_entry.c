@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_caps.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
@@ -59,6 +60,7 @@ static uint32_t all_items(struct jsm_item *out)
         if (cb_op_specs[op].role == CB_ROLE_OPERATOR) {
             item = (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = *c};
             c->conn = 0;
+            c->count = op == CB_OP_NAMESPACE_CAPS ? CB_CAPS_FLAGS : c->count;
             c->id = c->id != 0 ? CB_ID_RAISED_MAX : 0;
             c->age_ns = c->age_ns != 0 ? CB_CLUSTER_CLOCK_MAX : 0;
         }
@@ -111,7 +113,7 @@ static void assert_item_eq(const struct jsm_item *a, const struct jsm_item *b)
 static void everything_survives(void **state)
 {
     (void)state;
-    struct jsm_item items[64];
+    struct jsm_item items[CB_OP_END + 32];
     uint32_t n = all_items(items);
     struct entry_builder b;
     entry_builder_init(&b);
@@ -218,7 +220,7 @@ static void reseal(uint8_t *p, size_t len)
 static void cut_anywhere_is_refused(void **state)
 {
     (void)state;
-    struct jsm_item items[64];
+    struct jsm_item items[CB_OP_END + 32];
     uint32_t n = all_items(items);
     struct entry_builder b;
     entry_builder_init(&b);
@@ -239,7 +241,7 @@ static void cut_anywhere_is_refused(void **state)
 static void every_flipped_bit_is_seen(void **state)
 {
     (void)state;
-    struct jsm_item items[64];
+    struct jsm_item items[CB_OP_END + 32];
     uint32_t n = all_items(items);
     struct entry_builder b;
     entry_builder_init(&b);

@@ -35,7 +35,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
     [6] = {0x78108b6396b124e1, 0x51396cd0b397e741, 0xc70815b12a1f22ff, 0xe82eeb23e018ae8a},
-    [7] = {0xd1efd6c3731e783a, 0xdc8a6b81e5bb6023, 0x1f5b848cb2103d49, 0x6823fb0da9774b05},
+    [7] = {0xb161af553702e001, 0xf0896caff77b4fbe, 0x9b9dd5e6256d8c7b, 0xe2a458c2ef9ad9c0},
 };
 
 struct run {
@@ -120,6 +120,8 @@ static void set_operator_fields(struct run *r, struct cb_command *c)
     c->kicks = below(r, 2);
     if (c->op == CB_OP_CONN_SET) {
         c->body = cb_span_str(below(r, 2) == 0 ? "a b default" : "default a");
+    } else if (c->op == CB_OP_NAMESPACE_CAPS) {
+        c->id %= 8;
     } else if (c->op == CB_OP_SCHEDULES_SET || c->op == CB_OP_SCHEDULE_STEP) {
         set_schedule_fields(r, c);
     } else if (c->op == CB_OP_POLICIES_SET) {

@@ -1,5 +1,6 @@
 #include "unit/node/jsm/seeded_log.h"
 
+#include "common/base/cb_caps.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "node/jsm/jsm_schedule.h"
@@ -270,6 +271,16 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
     case CB_OP_REDRIVE:
         (void)name_job(l, &c, JSM_STATE_BIT(percent(l, 50) ? JSM_JOB_BURIED : JSM_JOB_READY));
         c.note = percent(l, 60) ? cb_span_str(tubes[below(l, COUNT(tubes))]) : CB_SPAN_NULL;
+        break;
+    case CB_OP_TUBE_PAUSE:
+        c.tube = any_tube(l);
+        c.delay = any_seconds(l);
+        break;
+    case CB_OP_NAMESPACE_CAPS:
+        c.tube = cb_span_str(percent(l, 90) ? "n" : "m");
+        c.id = below(l, 12);
+        c.position = 100 * below(l, 4);
+        c.count = below(l, CB_CAPS_FLAGS + 1);
         break;
     case CB_OP_LEASE:
         c.token = below(l, 2);
@@ -592,7 +603,8 @@ static void choose_weights(struct seeded_log *l)
         [CB_OP_RESERVE_JOB_IN] = 1, [CB_OP_DELETE_IN] = 1, [CB_OP_KICK_JOB_IN] = 1,
         [CB_OP_PAUSE_KEPT] = 1,
         [CB_OP_PUT_LATE] = 8, [CB_OP_CONN_ARRIVED] = 3, [CB_OP_RESERVE_AGAIN] = 3,
-        [CB_OP_JOB_DELETE] = 1, [CB_OP_JOB_BURY] = 1, [CB_OP_JOB_KICK] = 1};
+        [CB_OP_JOB_DELETE] = 1, [CB_OP_JOB_BURY] = 1, [CB_OP_JOB_KICK] = 1,
+        [CB_OP_TUBE_PAUSE] = 1, [CB_OP_NAMESPACE_CAPS] = 1};
     /* clang-format on */
     static const uint8_t factors[] = {0, 1, 1, 1, 2, 6};
     for (uint32_t op = 1; op < CB_OP_END; op++) {

@@ -73,6 +73,38 @@ static void proxies_learn_that_clients_are_refused(void **state)
     finish();
 }
 
+static void expect_refused(uint64_t connections, const char *names)
+{
+    proposer_limit_kept(d.p, &(struct budget_kept){.clients.connections = connections,
+                                                   .clients_max = {CB_MIB << 10, 128, 100000}});
+    desk_send(&d, &a, &(struct wire_to_node){0});
+    assert_true(cb_span_eq(desk_last(&a)->refused_namespaces, cb_span_str(names)));
+}
+
+/* Of 128 connections, the last 16 are for namespaces with fewer than 2. */
+static void proxies_learn_which_namespaces_must_yield(void **state)
+{
+    (void)state;
+    const struct cb_command commands[] = {
+        {.op = CB_OP_NAMESPACE_OPEN, .conn = 1, .tube = cb_span_str("blog")},
+        {.op = CB_OP_NAMESPACE_OPEN, .conn = 1, .tube = cb_span_str("shop")},
+        {.op = CB_OP_CONN_SET, .conn = 2, .body = cb_span_str("shop/a shop/a")},
+        {.op = CB_OP_CONN_SET, .conn = 3, .body = cb_span_str("shop/a shop/a")},
+        {.op = CB_OP_CONN_SET, .conn = 4, .body = cb_span_str("blog/a blog/a")},
+        {.op = CB_OP_CONN_OPEN, .conn = 5},
+    };
+    start(JSM_LEVEL_ORDER);
+    for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
+        struct wire_request request = {++n_requests, commands[i]};
+        desk_send(&d, &a, &(struct wire_to_node){.requests = &request, .n_requests = 1});
+        desk_apply_all(&d);
+    }
+    expect_refused(111, "");
+    expect_refused(112, "/shop/");
+    expect_refused(111, "");
+    finish();
+}
+
 static void a_close_is_logged_at_once_while_clients_are_refused(void **state)
 {
     (void)state;
@@ -119,6 +151,7 @@ int main(void)
         cmocka_unit_test(a_quota_is_logged_with_the_next_request_if_it_has_changed_enough),
         cmocka_unit_test(older_members_are_sent_no_quota),
         cmocka_unit_test(proxies_learn_that_clients_are_refused),
+        cmocka_unit_test(proxies_learn_which_namespaces_must_yield),
         cmocka_unit_test(a_close_is_logged_at_once_while_clients_are_refused),
         cmocka_unit_test(an_entry_ends_when_its_requests_need_all_steps),
     };

@@ -99,6 +99,26 @@ static void a_refused_connection_cannot_continue_outside(CB_UNUSED void **state)
     rig_sends(r, "", "RESERVE");
 }
 
+static void only_the_listed_namespaces_are_refused(CB_UNUSED void **state)
+{
+    open_shop();
+    r->reply.refused_namespaces = cb_span_str("/sho/shops/");
+    set_level(7);
+    rig_write(r, 0, "watch a\r\n");
+    rig_got(r, 0, "");
+    rig_connect(r, 1);
+    rig_write(r, 1, "put 0 0 1 1\r\na\r\n");
+    rig_got(r, 1, "OUT_OF_MEMORY\r\n");
+    r->reply.refused_namespaces = cb_span_str("blog/shop/");
+    set_level(7);
+    connect_to_shop(2);
+    rig_write(r, 2, "reserve\r\n");
+    rig_got(r, 2, "OUT_OF_MEMORY\r\n");
+    rig_connect(r, 3);
+    rig_write(r, 3, "put 0 0 1 1\r\na\r\n");
+    rig_sends(r, "PUT", "RESERVE");
+}
+
 static void the_number_of_namespaces_is_limited(CB_UNUSED void **state)
 {
     struct bs_scope scope = {.may = BS_MAY_ALL};
@@ -215,6 +235,7 @@ int main(void)
         TEST(a_reserve_counts_as_waiting_once_it_is_applied),
         TEST(a_port_check_closes_without_a_leader),
         TEST(a_refused_connection_cannot_continue_outside),
+        TEST(only_the_listed_namespaces_are_refused),
         TEST(the_number_of_namespaces_is_limited),
         TEST(a_burst_passes_and_then_the_rate_applies),
         TEST(max_clients_counts_open_connections_of_limited_listeners),
