@@ -31,6 +31,7 @@ void history_batch_add_event(struct cb_buf *batch,
                                 .id = e->id,
                                 .at_us = at_us,
                                 .created_ns = e->created_ns,
+                                .share = history_share(e->ns),
                                 .attempt = e->attempt,
                                 .pri = e->pri,
                                 .size = (uint32_t)e->body.len};

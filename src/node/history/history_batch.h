@@ -5,6 +5,7 @@
 #ifndef CB_NODE_HISTORY_HISTORY_BATCH_H
 #define CB_NODE_HISTORY_HISTORY_BATCH_H
 
+#include "common/base/cb_hash.h"
 #include "node/jsm/jsm_event.h"
 
 /* A place in the log. */
@@ -33,6 +34,7 @@ struct history_item {
             uint64_t id;
             uint64_t at_us; /* unique for a job's last step */
             uint64_t created_ns;
+            uint64_t share; /* history_share of its namespace */
             uint32_t attempt, pri, size;
         };
     };
@@ -46,6 +48,12 @@ void history_batch_add_mark(struct cb_buf *batch, struct history_mark mark);
 /* Takes the first item off `rest`. Returns NULL at the end. */
 const struct history_item *history_batch_next(struct cb_span *rest);
 struct cb_span history_item_text(const struct history_item *item, enum history_text which);
+
+/* Returns the number under which a namespace's records are counted; 0 for an empty name. */
+static inline uint64_t history_share(struct cb_span ns)
+{
+    return ns.len > 0 ? cb_hash(ns.ptr, ns.len) : 0;
+}
 
 /* A restored job can be older than the cluster's clock, so its time wraps below 0. */
 static inline uint64_t history_created_ms(uint64_t created_ns)

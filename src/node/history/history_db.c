@@ -16,6 +16,8 @@
 #define LOG_NAME FILE_NAME "-wal"
 /* A file of another version is deleted, so a later release must migrate this one. */
 #define VERSION 1
+/* About what a record takes in its table and indexes, besides its own bytes. */
+#define ROW_BYTES 80
 #define TEXT_OF(x) #x
 #define NUMBER_TEXT(x) TEXT_OF(x)
 
@@ -35,17 +37,23 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA cell_size_check = ON;";
 
 /* Finished jobs are stored in the order of their ends, so they are appended, scanned and trimmed
- * without seeking. */
+ * without seeking. `shares` has the bytes of each namespace's records, and `losses` the time up to
+ * which some of them were removed early. */
 static const char tables[] =
     "BEGIN;"
     "CREATE TABLE state (cluster INT, log_index INT, digest INT, stamp_ns INT, since_ms INT, "
     "policies BLOB);"
     "INSERT INTO state VALUES (0, 0, 0, 0, 0, x'');"
     "CREATE TABLE patterns (pattern BLOB PRIMARY KEY, since_ms INT) WITHOUT ROWID;"
-    "CREATE TABLE open (id INTEGER PRIMARY KEY, kept_in BLOB, record BLOB);"
+    "CREATE TABLE open (id INTEGER PRIMARY KEY, kept_in BLOB, share INT, record BLOB);"
     "CREATE INDEX open_tubes ON open (id, kept_in);"
-    "CREATE TABLE done (position INTEGER PRIMARY KEY, id INT UNIQUE, kept_in BLOB, record BLOB);"
+    "CREATE INDEX open_shares ON open (share);"
+    "CREATE TABLE done (position INTEGER PRIMARY KEY, id INT UNIQUE, kept_in BLOB, share INT, "
+    "record BLOB);"
     "CREATE INDEX done_tubes ON done (kept_in);"
+    "CREATE INDEX done_shares ON done (share);"
+    "CREATE TABLE shares (share INTEGER PRIMARY KEY, bytes INT);"
+    "CREATE TABLE losses (bucket INTEGER PRIMARY KEY, since_ms INT);"
     "PRAGMA user_version = " NUMBER_TEXT(VERSION) ";"
                                                   "COMMIT;";
 
@@ -147,6 +155,7 @@ void history_db_close(struct history_db *db)
     db->sqlite = NULL;
     db->current = NULL;
     db->arena = NULL;
+    memset(db->charges, 0, sizeof(db->charges));
 }
 
 void history_db_delete(struct history_db *db)
@@ -237,14 +246,36 @@ struct cb_span history_db_bytes(struct history_db *db, int column)
                          : CB_SPAN_NULL;
 }
 
-uint64_t history_db_changes(struct history_db *db)
-{
-    return history_db_is_ok(db) ? (uint64_t)sqlite3_changes(db->sqlite) : 0;
-}
-
 uint64_t history_db_value(struct history_db *db, enum history_sql sql)
 {
     return history_db_run(db, sql, "") ? history_db_number(db, 0) : 0;
+}
+
+/* ---- the bytes of each share; triggers would triple the cost of a write ---- */
+
+static void store_charge(struct history_db *db, struct history_charge *c)
+{
+    if (c->bytes != 0) {
+        (void)history_db_run(db, SQL_CHARGE, "nn", c->share, (uint64_t)c->bytes);
+        c->bytes = 0;
+    }
+}
+
+void history_db_charge(struct history_db *db, uint64_t share, int records, int64_t bytes)
+{
+    struct history_charge *c = &db->charges[share % HISTORY_CHARGES_MAX];
+    if (c->share != share) {
+        store_charge(db, c);
+    }
+    c->share = share;
+    c->bytes += bytes + (int64_t)records * ROW_BYTES;
+}
+
+void history_db_store_charges(struct history_db *db)
+{
+    for (size_t i = 0; i < HISTORY_CHARGES_MAX; i++) {
+        store_charge(db, &db->charges[i]);
+    }
 }
 
 /* ---- records: a checksum, which SQLite lacks, and the message ---- */
@@ -268,6 +299,16 @@ bool history_db_read_record(struct history_db *db, struct history_record *out)
     return true;
 }
 
+bool history_db_take_record(struct history_db *db, struct history_record *out)
+{
+    if (!history_db_read_record(db, out)) {
+        return false;
+    }
+    out->share = history_db_number(db, 2);
+    history_db_charge(db, out->share, -1, -(int64_t)history_db_bytes(db, 1).len);
+    return true;
+}
+
 void history_db_write_record(struct history_db *db, const struct history_record *r)
 {
     const struct wire_record *f = &r->fields;
@@ -277,8 +318,10 @@ void history_db_write_record(struct history_db *db, const struct history_record 
                (uint32_t)cb_hash(cb_buf_span(&db->encoded).ptr, cb_buf_len(&db->encoded)));
     struct cb_span stored = cb_buf_span(&db->encoded);
     if (f->position != 0) {
-        (void)history_db_run(db, SQL_WRITE_DONE, "nnss", f->position, f->id, r->kept_in, stored);
+        (void)history_db_run(db, SQL_WRITE_DONE, "nnsns", f->position, f->id, r->kept_in, r->share,
+                             stored);
     } else {
-        (void)history_db_run(db, SQL_WRITE_OPEN, "nss", f->id, r->kept_in, stored);
+        (void)history_db_run(db, SQL_WRITE_OPEN, "nsns", f->id, r->kept_in, r->share, stored);
     }
+    history_db_charge(db, r->share, 1, (int64_t)stored.len);
 }

@@ -18,6 +18,14 @@ enum history_sql {
     SQL_END
 };
 
+/* Limits the shares whose changes are added up before they are written. */
+#define HISTORY_CHARGES_MAX 64
+
+struct history_charge {
+    uint64_t share;
+    int64_t bytes;
+};
+
 struct history_db {
     char dir[PATH_MAX];
     struct sqlite3 *sqlite; /* NULL while it is closed */
@@ -28,6 +36,7 @@ struct history_db {
     struct wire_arena *arena; /* of the last record that was read */
     struct cb_buf encoded;
     char kept_in[CB_TUBE_NAME_MAX]; /* the same */
+    struct history_charge charges[HISTORY_CHARGES_MAX];
 };
 
 void history_db_init(struct history_db *db, const char *data_dir);
@@ -56,13 +65,18 @@ bool history_db_next(struct history_db *db);
 uint64_t history_db_number(struct history_db *db, int column);
 /* Borrowed until the next row or statement. */
 struct cb_span history_db_bytes(struct history_db *db, int column);
-/* Returns how many rows the last statement has changed. */
-uint64_t history_db_changes(struct history_db *db);
 /* Runs a statement without parameters, and returns its first number, or 0. */
 uint64_t history_db_value(struct history_db *db, enum history_sql sql);
 
+/* Adds records of so many bytes to the size of a share. It may start a statement. */
+void history_db_charge(struct history_db *db, uint64_t share, int records, int64_t bytes);
+/* Brings the table `shares` up to date. */
+void history_db_store_charges(struct history_db *db);
+
 /* Reads a row of (kept_in, record). The record borrows from `db` until the next one is read. */
 bool history_db_read_record(struct history_db *db, struct history_record *out);
+/* The same for a row of (kept_in, record, share) that the caller then deletes or replaces. */
+bool history_db_take_record(struct history_db *db, struct history_record *out);
 /* Inserts or replaces a record, in the table for its state. */
 void history_db_write_record(struct history_db *db, const struct history_record *r);
 

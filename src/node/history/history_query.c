@@ -141,6 +141,10 @@ void history_answer(struct history_store *s, struct history_question *q, uint64_
     if (end.kept_ms > 0) {
         since_ms = cb_max(since_ms, history_kept_since_ms(&s->db, &s->policies, tube, now_ms));
     }
+    struct cb_span ns = q->ns[0] != '\0' ? cb_span_str(q->ns) : cb_namespace_of(tube);
+    since_ms = cb_max(since_ms, end.kept_ms > 0 || q->ns[0] != '\0'
+                                    ? history_untrimmed_since_ms(&s->db, ns)
+                                    : history_db_value(&s->db, SQL_LAST_LOSS));
     end.complete_since_ms = since_ms > 0 ? to_wall_ms(&a, since_ms) : 0;
     wire_history_page_encode(&end, &q->page);
     q->is_answered = s->db.error[0] == '\0';

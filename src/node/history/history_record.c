@@ -10,6 +10,7 @@ void history_record_clear(struct history_record *r)
 {
     memset(&r->fields, 0, offsetof(struct wire_record, steps));
     r->kept_in = CB_SPAN_NULL;
+    r->share = 0;
 }
 
 static void cut_old_errors(struct wire_record *f)
@@ -79,6 +80,7 @@ static void describe_job(struct history_record *r, const struct history_item *e)
     f->tube = history_item_text(e, HISTORY_TUBE);
     f->group = e->lens[HISTORY_GROUP] > 0 ? history_item_text(e, HISTORY_GROUP) : f->group;
     r->kept_in = history_item_text(e, HISTORY_KEPT_IN);
+    r->share = e->share;
 }
 
 void history_record_apply(struct history_record *r, const struct history_item *event)

@@ -11,6 +11,7 @@
 struct history_record {
     struct wire_record fields; /* without steps there is no record */
     struct cb_span kept_in;    /* empty: it has only error texts, and ends with its job */
+    uint64_t share;            /* as in struct history_item */
 };
 
 /* Makes the record empty, without the cost of zeroing its steps. */

@@ -11,7 +11,7 @@
 struct history_place {
     uint64_t cluster;
     struct history_mark last;
-    uint64_t since_ms; /* no event is missing from then on */
+    uint64_t since_ms; /* no event is missing from then on, unless the size limit removed it */
 };
 
 struct history_store {
@@ -47,6 +47,9 @@ void history_check_open(struct history_store *s, struct history_task *t);
 /* These return true if more records must go. */
 bool history_expire(struct history_store *s, uint64_t now_ms);
 bool history_trim(struct history_store *s, uint64_t bytes_max);
+/* Returns the time from which the size limit has removed no record of the tubes whose names begin
+ * with that namespace. An empty name stands for the tubes without one. */
+uint64_t history_untrimmed_since_ms(struct history_db *db, struct cb_span ns);
 
 /* ---- history_query.c ---- */
 

@@ -122,7 +122,7 @@ static void store_job(struct history_db *db, const struct history_item *const *e
     history_record_clear(&r);
     bool was_stored = events[0]->step != CB_STEP_PUT &&
                       history_db_run(db, is_late ? SQL_READ_DONE : SQL_READ_OPEN, "n", id) &&
-                      history_db_read_record(db, &r);
+                      history_db_take_record(db, &r);
     for (size_t i = 0; i < n; i++) {
         history_record_apply(&r, events[i]);
     }
@@ -174,6 +174,7 @@ static void write_all(struct history_store *s,
         t->is_behind = history_expire(s, t->now_ms);
     }
     t->is_behind |= history_trim(s, t->bytes_max);
+    history_db_store_charges(&s->db);
     store_place(s);
     (void)history_db_run(&s->db, SQL_COMMIT, "");
 }
@@ -246,6 +247,7 @@ void history_store_run(struct history_store *s, struct history_task *t)
     }
     if (t->does_upkeep && !s->is_ahead && !history_keeps_any(&s->policies) &&
         history_db_value(&s->db, SQL_HAS_RECORDS) == 0 && history_db_is_ok(&s->db)) {
+        s->place.since_ms = cb_max(s->place.since_ms, history_db_value(&s->db, SQL_LAST_LOSS));
         delete_file(s);
     }
     recover_from_fault(s, t);

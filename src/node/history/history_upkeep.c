@@ -1,7 +1,8 @@
 /* Removes records: those whose time is over, those of ended jobs without `keep`, and the oldest
- * ones at the size limit. Each call does a limited amount of work. */
+ * ones of the largest namespace at the size limit. Each call does a limited amount of work. */
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
 #include "node/history/history_store.h"
 
 #define EXPIRE_TUBES_MAX 256
@@ -11,6 +12,8 @@
 /* Limits the part of the disk space that is left to the write-ahead log. */
 #define LOG_BYTES_MAX (32 * CB_MIB)
 #define FREE_PAGES_MIN 128
+/* Limits the table of losses. Names with one bucket can only make each other look less complete. */
+#define LOSS_BUCKETS 4096
 
 /* ---- since when each pattern has kept jobs ---- */
 
@@ -90,7 +93,7 @@ static void revise(struct history_store *s, uint64_t id, const struct history_it
     struct history_db *db = &s->db;
     struct history_record r;
     bool has_end = end != NULL && history_db_run(db, SQL_READ_DONE, "n", id);
-    if (!history_db_run(db, SQL_READ_OPEN, "n", id) || !history_db_read_record(db, &r)) {
+    if (!history_db_run(db, SQL_READ_OPEN, "n", id) || !history_db_take_record(db, &r)) {
         return;
     }
     if (history_keep_ms(&s->policies, r.kept_in) == 0) {
@@ -136,9 +139,39 @@ void history_check_open(struct history_store *s, struct history_task *t)
 
 /* ---- finished jobs ---- */
 
+struct row {
+    uint64_t key, share, bytes;
+    uint64_t bucket; /* of `losses` */
+};
+
+/* Its namespace may be opened later, so a record outside goes by the name of its tube. */
+static uint64_t bucket_of(uint64_t share, struct cb_span kept_in)
+{
+    return (share != 0 ? share : history_share(cb_namespace_of(kept_in))) % LOSS_BUCKETS;
+}
+
+/* Deletes the rows of the running statement, which has at most `max`. Returns their number. */
+static size_t
+delete_rows(struct history_db *db, enum history_sql sql, struct row *rows, uint64_t max)
+{
+    size_t n = 0;
+    do {
+        uint64_t share = history_db_number(db, 1);
+        rows[n++] = (struct row){history_db_number(db, 0), share,
+                                 cb_min(history_db_number(db, 2), INT32_MAX),
+                                 bucket_of(share, history_db_bytes(db, 3))};
+    } while (n < max && history_db_next(db));
+    for (size_t i = 0; i < n; i++) {
+        (void)history_db_run(db, sql, "n", rows[i].key);
+        history_db_charge(db, rows[i].share, -1, -(int64_t)rows[i].bytes);
+    }
+    return n;
+}
+
 bool history_expire(struct history_store *s, uint64_t now_ms)
 {
     struct history_db *db = &s->db;
+    struct row rows[EXPIRE_RECORDS_MAX];
     uint64_t left = EXPIRE_RECORDS_MAX;
     for (unsigned n = 0; n < EXPIRE_TUBES_MAX; n++) {
         char name[CB_TUBE_NAME_MAX];
@@ -152,8 +185,9 @@ bool history_expire(struct history_store *s, uint64_t now_ms)
         tube.ptr = memcpy(name, tube.ptr, tube.len);
         uint64_t keep_ms = history_keep_ms(&s->policies, tube);
         uint64_t below = keep_ms > 0 ? cb_excess(now_ms, keep_ms) * 1000 : INT64_MAX;
-        (void)history_db_run(db, SQL_EXPIRE, "snn", tube, below, left);
-        left = cb_excess(left, history_db_changes(db));
+        if (history_db_run(db, SQL_EXPIRED, "snn", tube, below, left)) {
+            left -= delete_rows(db, SQL_DELETE_DONE, rows, left);
+        }
         if (left == 0) {
             return true;
         }
@@ -163,19 +197,39 @@ bool history_expire(struct history_store *s, uint64_t now_ms)
     return false;
 }
 
-/* Finished jobs go first. Returns false if there is no record. */
+uint64_t history_untrimmed_since_ms(struct history_db *db, struct cb_span ns)
+{
+    return history_db_run(db, SQL_READ_LOSS, "n", history_share(ns) % LOSS_BUCKETS)
+               ? history_db_number(db, 0)
+               : 0;
+}
+
+/* Removes the oldest records of the largest share, its finished jobs first. Returns false if there
+ * is no share. */
 static bool drop_oldest(struct history_store *s)
 {
     struct history_db *db = &s->db;
-    uint64_t last =
-        history_db_run(db, SQL_OLDEST_DONE, "n", TRIM_RECORDS) ? history_db_number(db, 0) : 0;
-    (void)history_db_run(db, last != 0 ? SQL_TRIM_DONE : SQL_TRIM_OPEN, "n",
-                         last != 0 ? last : TRIM_RECORDS);
-    uint64_t until_ms = last != 0 ? last / 1000 : s->place.last.stamp_ns / CB_NS_PER_MS;
-    uint64_t n = history_db_changes(db);
-    s->place.since_ms = n > 0 ? cb_max(s->place.since_ms, until_ms + 1) : s->place.since_ms;
+    struct row rows[TRIM_RECORDS];
+    history_db_store_charges(db);
+    if (!history_db_run(db, SQL_LARGEST_SHARE, "")) {
+        return false;
+    }
+    uint64_t share = history_db_number(db, 0);
+    bool are_done = history_db_run(db, SQL_OLDEST_DONE, "nn", share, TRIM_RECORDS);
+    if (!are_done && !history_db_run(db, SQL_OLDEST_OPEN, "nn", share, TRIM_RECORDS)) {
+        /* Its bytes were those of records that another job with the same id has replaced. */
+        (void)history_db_run(db, SQL_DELETE_SHARE, "n", share);
+        return true;
+    }
+    size_t n = delete_rows(db, are_done ? SQL_DELETE_DONE : SQL_DELETE_OPEN, rows, TRIM_RECORDS);
+    uint64_t until_ms = are_done ? rows[n - 1].key / 1000 : s->place.last.stamp_ns / CB_NS_PER_MS;
+    for (size_t i = 0; i < n; i++) {
+        if (i == 0 || rows[i].bucket != rows[i - 1].bucket) {
+            (void)history_db_run(db, SQL_WRITE_LOSS, "nn", rows[i].bucket, until_ms + 1);
+        }
+    }
     s->counters.dropped += n;
-    return n > 0;
+    return true;
 }
 
 static uint64_t used_pages(struct history_db *db)

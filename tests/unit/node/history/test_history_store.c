@@ -321,6 +321,52 @@ static void at_its_size_the_oldest_finished_jobs_go(CB_UNUSED void **state)
     assert_int_not_equal(access(r->file, F_OK), 0);
 }
 
+static void finish_job_in(const char *ns, const char *tube, uint64_t id, const char *body)
+{
+    struct jsm_event e = event(id, CB_STEP_PUT, body);
+    e.tube = e.kept_in = cb_span_str(tube);
+    e.ns = cb_span_str(ns);
+    add(e);
+    e.step = CB_STEP_DELETED;
+    add(e);
+}
+
+static uint64_t complete_since(struct history_question q)
+{
+    q.query.limit = 1;
+    assert_true(ask(&q));
+    return r->page.complete_since_ms;
+}
+
+static void at_its_size_only_the_largest_namespace_loses_records(CB_UNUSED void **state)
+{
+    static char body[CB_HISTORY_TEXT_MAX];
+    memset(body, 'x', sizeof(body) - 1);
+    r->task.bytes_max = HISTORY_BYTES_MIN;
+    set_keep(100000);
+    finish_job(1, body);
+    finish_job_in("tiny", "tiny/a", 2, body);
+    for (uint64_t id = 3; id <= 3000; id++) {
+        finish_job_in("titan", id % 2 == 0 ? "titan/a" : "titan/b", id, body);
+        if (id % 50 == 0) {
+            run();
+            assert_true(r->task.counters.file_bytes <= HISTORY_BYTES_MIN);
+        }
+    }
+    restart_at(r->last.index);
+    assert_int_equal(look_up(1, false), 2);
+    assert_int_equal(look_up(2, false), 2);
+    assert_int_equal(look_up(3, false), 0);
+    uint64_t since_ms = complete_since((struct history_question){.query.tube = "titan/a"});
+    assert_true(since_ms > 6000);
+    assert_int_equal(look_up(since_ms / 2000 + 1, false), 2);
+    assert_int_equal(complete_since((struct history_question){.ns = "titan"}), since_ms);
+    assert_int_equal(complete_since((struct history_question){0}), since_ms);
+    assert_int_equal(complete_since((struct history_question){.query.tube = "tiny/a"}), 0);
+    assert_int_equal(complete_since((struct history_question){.ns = "tiny"}), 0);
+    assert_int_equal(complete_since((struct history_question){.query.tube = "t"}), 0);
+}
+
 /* It may lose any record, but must not show a wrong one, and must work again afterwards. */
 static void a_corrupt_file_is_replaced(CB_UNUSED void **state)
 {
@@ -397,6 +443,7 @@ int main(void)
         TEST(an_error_after_the_end_needs_the_last_attempt),
         TEST(a_long_life_keeps_its_first_and_last_steps),
         TEST(at_its_size_the_oldest_finished_jobs_go),
+        TEST(at_its_size_only_the_largest_namespace_loses_records),
         TEST(a_corrupt_file_is_replaced),
         TEST(a_file_of_version_1_opens),
     };
