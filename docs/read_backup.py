@@ -10,7 +10,8 @@ Formats 1 to 5. Numbers are little-endian, times are nanoseconds since 1970.
     job     FIELDS, u8 length of the tube, u32 length of the body, tube, body
     note    u64 0, u8 kind, u32 length, bytes. Kind 1: the extras of the next job, such as its failed attempts
             (cb_extras.h). Kind 2: the tube policies (cb_policy.h), after the last job. Kind 3: the schedules
-            (cb_schedule.h), after the policies and in their part
+            (cb_schedule.h), after the policies and in their part. Kind 4: the caps of namespaces (cb_caps.h),
+            after the schedules and in that part
 
 A file with notes has version 2, or 3 if a policy needs feature level 6, or 4 if it has schedules, or 5 if a
 note needs feature level 7. A pipe gets version 1, which is written before any note is known.
@@ -27,7 +28,7 @@ import zlib
 FIELDS = "id created_ns due_ns rank pri delay ttr reserves timeouts releases buries kicks state".split()
 JOB = struct.Struct("<4Q8IBBI")
 NOTE = struct.Struct("<QBI")
-NOTES = {1: "extras", 2: "policies", 3: "schedules"}
+NOTES = {1: "extras", 2: "policies", 3: "schedules", 4: "caps"}
 MAGIC = b"CBBACKUP\1\0\0\0"
 STATES = {1: "ready", 2: "delayed", 3: "reserved", 4: "buried"}
 
@@ -47,7 +48,7 @@ def parts(file):
 
 
 def records(file):
-    """Yields each job, and then {"policies": bytes, "schedules": bytes} if there are any."""
+    """Yields each job, and then {"policies": bytes, "schedules": bytes, "caps": bytes} if there are any."""
     rest = parts(file)
     next(rest)  # the head
     notes = {}

@@ -102,6 +102,7 @@ MAY_SEE = {
     "ctl/cmd/health": TOOL + ["ctl/jobs", "ctl/pki"],
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
     "ctl/cmd/members": TOOL,
+    "ctl/cmd/namespace": TOOL + ["ctl/jobs"],
     "ctl/cmd/policy": TOOL + ["ctl/jobs"],
     "ctl/cmd/schedule": TOOL + ["ctl/jobs"],
     "ctl/cmd/serve": TOOL + ["common/tls", "common/version", "ctl/archive", "ctl/local", "ctl/offline", "ctl/pki"],

@@ -20,6 +20,7 @@ static const struct rule {
     {"/coolbeans.v1.Jobs/ListPolicies", TLS_ROLE_VIEWER, true},
     {"/coolbeans.v1.Jobs/ListSchedules", TLS_ROLE_VIEWER, true},
     {"/coolbeans.v1.Jobs/ListWorkers", TLS_ROLE_VIEWER, true},
+    {"/coolbeans.v1.Jobs/ListNamespaces", TLS_ROLE_VIEWER, true},
     {"/coolbeans.v1.Jobs/ListHistory", TLS_ROLE_VIEWER, true},
     {"/coolbeans.v1.Jobs/", TLS_ROLE_OPERATOR, false},
     {"/coolbeans.v1.Cluster/Status", TLS_ROLE_VIEWER, true},

@@ -2,7 +2,7 @@
 cb_library(cb_wire
   SOURCES wire_arena.c wire_change.c wire_cluster.c wire_error.c wire_exchange.c wire_pack.c wire_table.c
           wire_admin.c wire_command.c wire_history.c wire_jobs.c wire_schedules.c wire_queue.c wire_queue_decode.c wire_queue_encode.c
-          wire_standard.c wire_workers.c
+          wire_namespaces.c wire_standard.c wire_workers.c
   LINK cb_base
   PRIVATE cb_wire_pb)
 

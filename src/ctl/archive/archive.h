@@ -44,16 +44,17 @@ struct archive_head {
     struct cb_span pauses; /* see archive_pause_add */
 };
 
-/* A source calls `begin` once, then `job` in the order of the ids, then archive_give_policies and
- * archive_give_schedules. These come last because a node's dump has them there. Whoever made the
- * sink calls `end`, which frees it. Unless `is_whole` it takes back what it can, and returns
- * false. */
+/* A source calls `begin` once, then `job` in the order of the ids, then archive_give_policies,
+ * archive_give_schedules and archive_give_caps. These come last because a node's dump has them
+ * there. Whoever made the sink calls `end`, which frees it. Unless `is_whole` it takes back what it
+ * can, and returns false. */
 struct archive_sink {
     bool (*begin)(struct archive_sink *s, const struct archive_head *head);
     bool (*job)(struct archive_sink *s, const struct archive_job *job);
     bool (*end)(struct archive_sink *s, bool is_whole);
     bool (*policies)(struct archive_sink *s, struct cb_span set);   /* may be NULL */
     bool (*schedules)(struct archive_sink *s, struct cb_span list); /* may be NULL */
+    bool (*caps)(struct archive_sink *s, struct cb_span list);      /* may be NULL */
 };
 
 /* `set` is the encoding of a valid set of cb_policy.h. */
@@ -66,6 +67,12 @@ static inline bool archive_give_policies(struct archive_sink *s, struct cb_span 
 static inline bool archive_give_schedules(struct archive_sink *s, struct cb_span list)
 {
     return list.len == 0 || s == NULL || s->schedules == NULL || s->schedules(s, list);
+}
+
+/* `list` is a valid list of cb_caps.h. */
+static inline bool archive_give_caps(struct archive_sink *s, struct cb_span list)
+{
+    return list.len == 0 || s == NULL || s->caps == NULL || s->caps(s, list);
 }
 
 struct archive_pause {

@@ -6,6 +6,7 @@
 #include <zlib.h>
 
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_caps.h"
 #include "common/base/cb_extras.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
@@ -29,7 +30,7 @@
 #define PART_MAX (64 * CB_MIB)
 
 /* A note stands in place of a job, and begins with the id 0. */
-enum note { NOTE_EXTRAS = 1, NOTE_POLICIES, NOTE_SCHEDULES };
+enum note { NOTE_EXTRAS = 1, NOTE_POLICIES, NOTE_SCHEDULES, NOTE_CAPS };
 
 /* Either direction. */
 struct file {
@@ -78,6 +79,11 @@ static void inspect_schedules(struct file *f, struct cb_span list)
 {
     f->has_schedules = list.len > 0;
     f->level = cb_max(f->level, cb_schedule_list_level(list));
+}
+
+static void inspect_caps(struct file *f, struct cb_span list)
+{
+    f->level = cb_max(f->level, list.len > 0 ? cb_op_specs[CB_OP_NAMESPACE_CAPS].level : 0);
 }
 
 /* ---- writing ---- */
@@ -145,6 +151,14 @@ static bool write_schedules(struct archive_sink *s, struct cb_span list)
     return true;
 }
 
+static bool write_caps(struct archive_sink *s, struct cb_span list)
+{
+    struct file *f = CB_CONTAINER(s, struct file, sink);
+    inspect_caps(f, list);
+    write_note(f, NOTE_CAPS, list);
+    return true;
+}
+
 /* The version is known only at the end. In a pipe it stays 1; an older release then refuses the
  * first note that it cannot read. */
 static bool raise_version(const struct file *f)
@@ -201,7 +215,8 @@ struct archive_sink *archive_file_sink(FILE *out, const char *name, struct cb_bu
                                 .job = write_job,
                                 .end = write_end,
                                 .policies = write_policies,
-                                .schedules = write_schedules},
+                                .schedules = write_schedules,
+                                .caps = write_caps},
                        .start = ftello(out),
                        .stream = out,
                        .name = name,
@@ -355,6 +370,12 @@ static bool give_schedules(struct file *f, struct cb_span list, struct archive_s
                                                   : unreadable(f, "schedules");
 }
 
+static bool give_caps(struct file *f, struct cb_span list, struct archive_sink *sink)
+{
+    inspect_caps(f, list);
+    return cb_caps_list_is_valid(list) ? archive_give_caps(sink, list) : unreadable(f, "caps");
+}
+
 /* No checksum covers the version, so it is compared with the contents. */
 static bool read_end(struct file *f)
 {
@@ -388,14 +409,15 @@ static bool read_jobs(struct file *f, uint64_t next_id, struct archive_sink *sin
         }
         while (!cb_reader_done(&r)) {
             if (is_after_jobs) {
-                return damaged(f, "a record follows the policies or the schedules");
+                return damaged(f, "a record follows the policies, the schedules or the caps");
             }
             struct cb_span policies = take_note(&r, NOTE_POLICIES);
             struct cb_span schedules = take_note(&r, NOTE_SCHEDULES);
-            is_after_jobs = policies.len + schedules.len > 0;
-            if (is_after_jobs
-                    ? !give_policies(f, policies, sink) || !give_schedules(f, schedules, sink)
-                    : !read_job(f, &r, next_id, &job) || !sink->job(sink, &job)) {
+            struct cb_span caps = take_note(&r, NOTE_CAPS);
+            is_after_jobs = policies.len + schedules.len + caps.len > 0;
+            if (is_after_jobs ? !give_policies(f, policies, sink) ||
+                                    !give_schedules(f, schedules, sink) || !give_caps(f, caps, sink)
+                              : !read_job(f, &r, next_id, &job) || !sink->job(sink, &job)) {
                 return false;
             }
         }

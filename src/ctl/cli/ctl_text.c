@@ -185,6 +185,25 @@ struct ctl_time ctl_text_time(uint64_t ms)
     return t;
 }
 
+struct ctl_size ctl_text_size(uint64_t bytes)
+{
+    static const char units[] = "BKMGT";
+    struct ctl_size out;
+    unsigned unit = 0;
+    uint64_t tenths = bytes > UINT64_MAX / 10 ? UINT64_MAX : bytes * 10;
+    while (tenths >= 10240 && units[unit + 1] != '\0') {
+        tenths /= 1024;
+        unit++;
+    }
+    if (tenths < 1000 && unit > 0) {
+        (void)snprintf(out.text, sizeof(out.text), "%" PRIu64 ".%" PRIu64 "%c", tenths / 10,
+                       tenths % 10, units[unit]);
+    } else {
+        (void)snprintf(out.text, sizeof(out.text), "%" PRIu64 "%c", tenths / 10, units[unit]);
+    }
+    return out;
+}
+
 const char *ctl_text_state(uint32_t state)
 {
     CB_ASSERT(state <= WIRE_JOB_BURIED);

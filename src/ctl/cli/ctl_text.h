@@ -33,6 +33,11 @@ struct ctl_time {
 };
 /* "7s", "3m05s", "2h10m", "12d04h". */
 struct ctl_time ctl_text_time(uint64_t ms);
+struct ctl_size {
+    char text[24];
+};
+/* "812M", "12.3G". */
+struct ctl_size ctl_text_size(uint64_t bytes);
 const char *ctl_text_state(uint32_t state);
 static inline const char *ctl_text_plural(uint64_t n)
 {

@@ -1,8 +1,10 @@
 #include "ctl/offline/machine.h"
 
+#include "common/base/cb_caps.h"
 #include "common/base/cb_list.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/archive/scope.h"
+#include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
 
@@ -46,13 +48,25 @@ void machine_put_schedules(struct cb_buf *out, const struct jsm *m)
     }
 }
 
+void machine_put_caps(struct cb_buf *out, const struct jsm *m)
+{
+    for (uint32_t i = 0; i < jsm_namespace_usage_count(m); i++) {
+        const struct jsm_namespace_usage u = jsm_namespace_usage_at(m, i);
+        cb_caps_put(out, &(struct cb_caps){u.name, u.max_jobs, u.max_bytes});
+    }
+}
+
 bool machine_give_tail(const struct jsm *m, struct archive_sink *sink)
 {
     struct cb_buf schedules = CB_BUF_NULL;
+    struct cb_buf caps = CB_BUF_NULL;
     machine_put_schedules(&schedules, m);
+    machine_put_caps(&caps, m);
     bool ok = archive_give_policies(sink, machine_policies(m)) &&
-              archive_give_schedules(sink, cb_buf_span(&schedules));
+              archive_give_schedules(sink, cb_buf_span(&schedules)) &&
+              archive_give_caps(sink, cb_buf_span(&caps));
     cb_buf_fini(&schedules);
+    cb_buf_fini(&caps);
     return ok;
 }
 
@@ -154,6 +168,12 @@ static bool on_schedules(struct archive_sink *s, struct cb_span list)
     return true;
 }
 
+static bool on_caps(struct archive_sink *s, struct cb_span list)
+{
+    jsm_seed_caps(CB_CONTAINER(s, struct machine_builder, sink)->machine, list, CB_VERSION);
+    return true;
+}
+
 static bool on_end(struct archive_sink *s, bool is_whole)
 {
     struct machine_builder *b = CB_CONTAINER(s, struct machine_builder, sink);
@@ -172,7 +192,8 @@ struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns)
                                            .job = on_job,
                                            .end = on_end,
                                            .policies = on_policies,
-                                           .schedules = on_schedules},
+                                           .schedules = on_schedules,
+                                           .caps = on_caps},
                                   .now_ns = now_ns};
     return &b->sink;
 }

@@ -30,7 +30,9 @@ CB_MUST_USE bool machine_give_job(const struct jsm *m,
 struct cb_span machine_policies(const struct jsm *m);
 /* Appends the list of the machine's schedules. */
 void machine_put_schedules(struct cb_buf *out, const struct jsm *m);
-/* Gives the sink what follows the jobs: the policies and the schedules. */
+/* Appends the list of its namespaces' caps. */
+void machine_put_caps(struct cb_buf *out, const struct jsm *m);
+/* Gives the sink what follows the jobs: the policies, the schedules and the caps. */
 CB_MUST_USE bool machine_give_tail(const struct jsm *m, struct archive_sink *sink);
 /* Appends a job's extras as an archive holds them. */
 void machine_put_extras(struct cb_buf *out, struct cb_extras extras);

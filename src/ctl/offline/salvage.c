@@ -354,6 +354,7 @@ static bool take_jobs(struct salvage *v)
         struct cb_span policies = machine_policies(s->machine);
         cb_buf_append(&v->policies, policies.ptr, policies.len);
         machine_put_schedules(&v->schedules, s->machine);
+        machine_put_caps(&v->caps, s->machine);
         salvage_take_records(v, false);
     }
     note_log_losses(v, next);
@@ -480,7 +481,7 @@ bool salvage_read(struct salvage *v, struct archive_sink *sink)
         ok = ok && sink->job(sink, &job);
     }
     cb_buf_fini(&body);
-    return ok;
+    return ok && archive_give_caps(sink, cb_buf_span(&v->caps));
 }
 
 void salvage_close(struct salvage *v)
@@ -503,6 +504,7 @@ void salvage_close(struct salvage *v)
     cb_buf_fini(&v->pauses);
     cb_buf_fini(&v->policies);
     cb_buf_fini(&v->schedules);
+    cb_buf_fini(&v->caps);
     cb_buf_fini(&v->report.text);
     cb_free(v);
 }

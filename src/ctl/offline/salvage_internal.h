@@ -18,7 +18,7 @@ struct salvage {
     struct log_remains log;
 
     struct archive_head head;
-    struct cb_buf pauses, policies, schedules;
+    struct cb_buf pauses, policies, schedules, caps;
     struct cb_buf jobs; /* struct archive_job by id; a body without a pointer is in the store */
     uint64_t next_rank;
 
@@ -45,7 +45,7 @@ void salvage_lose(struct salvage *v, uint64_t id, struct cb_span tube);
  * corrupt. */
 bool salvage_load_state(struct salvage *v);
 /* Records which tube each stored connection uses. With `with_jobs`, also takes the jobs, pauses,
- * policies and schedules from the records one by one. */
+ * policies, schedules and caps from the records one by one. */
 void salvage_take_records(struct salvage *v, bool with_jobs);
 
 #endif

@@ -82,10 +82,13 @@ static struct cb_span tube_name(const struct picker *p, uint64_t id)
     return cb_span_str(name != NULL ? name : SALVAGE_TUBE);
 }
 
-static void take_tube(struct picker *p, const struct jsm_salvaged *r, bool with_pause)
+static void take_tube(struct picker *p, const struct jsm_salvaged *r, bool with_settings)
 {
     cb_map_put(&p->tubes, r->id, salvage_keep_name(p->v, r->name));
-    if (with_pause && r->until_ns > p->stamp_ns && r->until_ns != JSM_NEVER) {
+    if (with_settings) {
+        cb_caps_put(&p->v->caps, &r->caps);
+    }
+    if (with_settings && r->until_ns > p->stamp_ns && r->until_ns != JSM_NEVER) {
         archive_pause_add(&p->v->pauses, &(struct archive_pause){r->name, to_wall(p, r->until_ns)});
     }
 }

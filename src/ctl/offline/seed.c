@@ -88,6 +88,11 @@ static bool on_job(struct archive_sink *sink, const struct archive_job *job)
            (jsm_dirty_bytes(s->jobs.machine) < BATCH_BYTES || commit(s));
 }
 
+static bool on_caps(struct archive_sink *sink, struct cb_span list)
+{
+    return archive_give_caps(&CB_CONTAINER(sink, struct seed, sink)->jobs.sink, list);
+}
+
 /* ---- the member ---- */
 
 static void write_identity(struct seed *s)
@@ -177,7 +182,7 @@ static bool prepare(struct seed *s)
 struct archive_sink *seed_sink(const struct seed_config *config, struct cb_buf *error)
 {
     struct seed *s = cb_malloc(sizeof(*s));
-    *s = (struct seed){.sink = {.begin = on_begin, .job = on_job, .end = on_end},
+    *s = (struct seed){.sink = {.begin = on_begin, .job = on_job, .end = on_end, .caps = on_caps},
                        .config = *config,
                        .error = error};
     if (!prepare(s)) {

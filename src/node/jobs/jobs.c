@@ -3,6 +3,7 @@
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
+#include "node/jobs/jobs_namespaces.h"
 #include "node/jobs/jobs_page.h"
 #include "node/jobs/jobs_scope.h"
 
@@ -27,10 +28,18 @@ struct reader {
     struct jobs *jobs;
     struct rpc_call *call;     /* NULL: it is a tail... */
     struct rpc_stream *stream; /* ...which lives until this is closed */
-    enum { WANTS_JOBS, WANTS_TUBES, WANTS_POLICIES, WANTS_SCHEDULES, WANTS_WORKERS } wants;
+    enum {
+        WANTS_JOBS,
+        WANTS_TUBES,
+        WANTS_POLICIES,
+        WANTS_SCHEDULES,
+        WANTS_WORKERS,
+        WANTS_NAMESPACES
+    } wants;
     struct wire_tube_query tubes;
     struct wire_schedule_query schedules;
     struct wire_worker_query workers;
+    struct wire_namespace_query namespaces;
     struct wire_job_query query;
     struct proposer_ticket ticket;
     struct jobs_page page;
@@ -97,6 +106,9 @@ static void serve_call(struct reader *r, struct proposer *p, const struct propos
         jobs_page_of_schedules(now->machine, ns, &r->schedules, &bytes);
     } else if (r->wants == WANTS_WORKERS) {
         jobs_page_of_workers(now, ns, &r->workers, proposer_unlogged_workers(p), &bytes);
+    } else if (r->wants == WANTS_NAMESPACES) {
+        jobs_page_of_namespaces(now->machine, ns.len > 0 ? ns : cb_span_str(r->namespaces.name),
+                                &bytes);
     } else {
         r->has_read = r->has_read || jobs_page_fill(&r->page, now, &r->query);
         if (!r->has_read || !jobs_page_fetch(&r->page, get_body, p)) {
@@ -234,6 +246,14 @@ static void on_list_workers(void *ctx, struct rpc_call *call, struct cb_span req
     admit(r, decoded, r->workers.cluster);
 }
 
+static void on_list_namespaces(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    struct reader *r = reader_create(ctx, call);
+    r->wants = WANTS_NAMESPACES;
+    enum wire_error decoded = wire_namespace_query_decode(&r->namespaces, request);
+    admit(r, decoded, r->namespaces.cluster);
+}
+
 static void on_list_jobs(void *ctx, struct rpc_call *call, struct cb_span request)
 {
     struct reader *r = reader_create(ctx, call);
@@ -303,6 +323,10 @@ struct jobs *jobs_create(uv_loop_t *loop,
          .ctx = j,
          .on_call = on_list_schedules},
         {.path = WIRE_JOBS_LIST_WORKERS, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_workers},
+        {.path = WIRE_JOBS_LIST_NAMESPACES,
+         .kind = RPC_UNARY,
+         .ctx = j,
+         .on_call = on_list_namespaces},
         {.path = WIRE_JOBS_TAIL, .kind = RPC_BIDI, .ctx = j, .on_stream = on_tail},
     };
     rpc_server_add(server, methods, sizeof(methods) / sizeof(methods[0]));

@@ -1,6 +1,7 @@
 /* A node's page for Prometheus: what node/metrics makes of its status and its jobs, and what only
  * the running parts know. */
 #include "common/sys/cb_log.h"
+#include "node/metrics/metrics_namespaces.h"
 #include "node/report/report.h"
 
 #include "common/metrics/metrics.h"
@@ -58,6 +59,7 @@ static void write_core(struct core *core, struct cb_buf *out)
                                               proposer_unlogged_workers(proposer)};
     metrics_jobs(core_machine(core), proposer_clock_tell(proposer).now_ns, &unlogged, out);
     metrics_schedules(core_machine(core), core_schedules_lack_time(core), out);
+    metrics_namespaces(core_machine(core), out);
     proposer_scraped(proposer);
 }
 

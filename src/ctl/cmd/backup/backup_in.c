@@ -6,6 +6,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/load.h"
+#include "ctl/cmd/backup/load_caps.h"
 #include "ctl/cmd/backup/load_check.h"
 #include "ctl/cmd/backup/load_policies.h"
 #include "ctl/cmd/backup/load_schedules.h"
@@ -42,6 +43,9 @@ static bool seed(struct backup_run *r, const struct survey *survey, struct cb_sp
         .schedules = cb_buf_span(&survey->schedules),
         .sources = selects_tubes(r) ? NULL : sources + (sources[0].id == 0)};
     struct archive_sink *sink = seed_sink(&config, r->error);
+    if (sink != NULL && !load_caps_are_wanted(r)) {
+        sink->caps = NULL;
+    }
     return sink != NULL && backup_run_pour(r, sink);
 }
 
@@ -129,7 +133,7 @@ static enum cli_exit run_restore(struct cli *cli)
 /* restore has all of these except the last, and import all except the first two. */
 static const struct cb_option load_flags[] = {
     {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
-     .help = "do not restore the backup's tube policies"},
+     .help = "do not restore the backup's tube policies and namespaces' caps"},
     {CLI_OPTION(backup_run, no_schedules, "no-schedules", FLAG, NULL),
      .help = "do not restore the backup's schedules"},
     {CLI_OPTION(backup_run, data_dir, "data-dir", STRING, "DIR"),

@@ -144,7 +144,8 @@ static bool may_replace(const struct backup_run *r, const struct draft *file, ti
     struct earlier e = {.sink = {.begin = earlier_begin,
                                  .job = earlier_job,
                                  .policies = earlier_policies,
-                                 .schedules = earlier_policies},
+                                 .schedules = earlier_policies,
+                                 .caps = earlier_policies},
                         .own = &r->tally.head,
                         .must_be_behind = r->led_cluster != NULL && fstat(fileno(in), &st) == 0 &&
                                           st.st_mtime < started};
@@ -220,8 +221,8 @@ static const struct cb_option backup_flags[] = {
     {CLI_OPTION(backup_run, overwrite, "overwrite", FLAG, NULL),
      .help = "replace FILE even if it is a backup of another cluster, or of a later state"},
     {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
-     .help = "leave out tube policies, schedules and attempt counts, so that release 0.2.0 can "
-             "restore it"},
+     .help = "leave out tube policies, schedules, caps and attempt counts, so that release 0.2.0 "
+             "can restore it"},
     {CLI_OPTION(backup_run, no_schedules, "no-schedules", FLAG, NULL),
      .help = "leave out schedules, which release 0.3.0 cannot restore"},
 };

@@ -15,6 +15,7 @@
 #include "ctl/client/ctl_load.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/backup/fill.h"
+#include "ctl/cmd/backup/load_caps.h"
 #include "ctl/cmd/backup/load_check.h"
 #include "ctl/cmd/backup/load_policies.h"
 #include "ctl/cmd/backup/load_schedules.h"
@@ -551,6 +552,7 @@ static bool run(struct load *l, const char *verb)
     l->leader = ctl_leader_open(t, r->error);
     bool ok = check_cluster(l, t, &status) && load_schedules_check(r, &l->survey, l->leader, t) &&
               load_policies(r, l->leader, t, cb_buf_span(&l->survey.policies), is_repeated(l)) &&
+              load_caps(r, l->leader, t, cb_buf_span(&l->survey.caps), is_repeated(l)) &&
               begin(l, status.cluster) && send_parts(l) &&
               load_schedules(r, &l->survey, l->leader, t);
     ctl_leader_close(l->leader);

@@ -112,6 +112,13 @@ static bool on_schedules(struct archive_sink *sink, struct cb_span list)
     return archive_give_schedules(s->next, list);
 }
 
+static bool on_caps(struct archive_sink *sink, struct cb_span list)
+{
+    struct survey *s = CB_CONTAINER(sink, struct survey, sink);
+    cb_buf_append(&s->caps, list.ptr, list.len);
+    return archive_give_caps(s->next, list);
+}
+
 static bool on_end(struct archive_sink *sink, bool is_whole)
 {
     const struct survey *s = CB_CONTAINER(sink, struct survey, sink);
@@ -124,7 +131,8 @@ struct archive_sink *survey_sink(struct survey *s, struct archive_sink *next)
                                   .job = on_job,
                                   .end = on_end,
                                   .policies = on_policies,
-                                  .schedules = on_schedules},
+                                  .schedules = on_schedules,
+                                  .caps = on_caps},
                          .next = next};
     cb_list_init(&s->tubes);
     cb_map_init(&s->by_key);
@@ -140,6 +148,7 @@ void survey_fini(struct survey *s)
     cb_map_fini(&s->by_key);
     cb_buf_fini(&s->policies);
     cb_buf_fini(&s->schedules);
+    cb_buf_fini(&s->caps);
 }
 
 bool survey_is_selected(const struct survey_tube *t,

@@ -83,6 +83,11 @@ static bool on_schedules(struct archive_sink *s, struct cb_span list)
     return archive_give_schedules(t->next, list);
 }
 
+static bool on_caps(struct archive_sink *s, struct cb_span list)
+{
+    return archive_give_caps(CB_CONTAINER(s, struct tally, sink)->next, list);
+}
+
 static bool on_end(struct archive_sink *s, bool is_whole)
 {
     const struct tally *t = CB_CONTAINER(s, struct tally, sink);
@@ -99,7 +104,8 @@ tally_sink(struct tally *t, const struct cb_option_list *tubes, struct archive_s
                                  .job = on_job,
                                  .end = on_end,
                                  .policies = on_policies,
-                                 .schedules = on_schedules},
+                                 .schedules = on_schedules,
+                                 .caps = on_caps},
                         .next = next,
                         .tubes = tubes};
     t->shown_ns = isatty(STDERR_FILENO) ? cb_clock_monotonic_ns(cb_clock_system()) : 0;

@@ -6,34 +6,12 @@
 
 #include "common/base/cb_assert.h"
 #include "ctl/cli/cli_table.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_repair.h"
-
-#define SIZE_TEXT_MAX 24
-
-/* "812M", "12.3G": three digits are enough to see what is the matter. */
-static const char *size_text(uint64_t bytes, char out[static SIZE_TEXT_MAX])
-{
-    static const char units[] = "BKMGT";
-    unsigned unit = 0;
-    uint64_t tenths = bytes * 10;
-    tenths = bytes > UINT64_MAX / 10 ? UINT64_MAX : tenths;
-    while (tenths >= 10240 && units[unit + 1] != '\0') {
-        tenths /= 1024;
-        unit++;
-    }
-    if (tenths < 1000 && unit > 0) {
-        (void)snprintf(out, SIZE_TEXT_MAX, "%" PRIu64 ".%" PRIu64 "%c", tenths / 10, tenths % 10,
-                       units[unit]);
-    } else {
-        (void)snprintf(out, SIZE_TEXT_MAX, "%" PRIu64 "%c", tenths / 10, units[unit]);
-    }
-    return out;
-}
 
 /* Why puts are refused, by the word of the one that leads. */
 static void print_space(const struct ctl_status *s, const struct ctl_member *leader, FILE *out)
 {
-    char text[SIZE_TEXT_MAX];
     if (!leader->puts_refused || leader->problem[0] != '\0') {
         return;
     }
@@ -41,13 +19,13 @@ static void print_space(const struct ctl_status *s, const struct ctl_member *lea
         out,
         "\nPuts fail with OUT_OF_MEMORY: too few members have %s (--reserve-space) free on their "
         "disks.\n",
-        size_text(leader->reserve, text));
+        ctl_text_size(leader->reserve).text);
     for (unsigned i = 0; i < s->n; i++) {
         const struct ctl_member *m = &s->members[i];
         if (m->voter && !m->alive) {
             fprintf(out, "  %s: %s\n", m->name, ctl_status_role(m));
         } else if (m->voter && m->free_known && m->free < leader->reserve + leader->reserve / 4) {
-            fprintf(out, "  %s has %s\n", m->name, size_text(m->free, text));
+            fprintf(out, "  %s has %s\n", m->name, ctl_text_size(m->free).text);
         }
     }
     fprintf(out,
@@ -230,12 +208,11 @@ static void print_old(const struct ctl_status *s, FILE *out)
 
 static void append_member(const struct ctl_member *m, struct cb_buf *rows)
 {
-    char space[SIZE_TEXT_MAX];
     cb_buf_printf(rows, "%s\t%" PRIu64 "\t%s\t", m->name[0] != '\0' ? m->name : "?", m->id,
                   ctl_status_role(m));
     if (m->alive) {
         cb_buf_printf(rows, "%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%s\t%s\t%s\n", m->term,
-                      m->commit, m->applied, m->free_known ? size_text(m->free, space) : "?",
+                      m->commit, m->applied, m->free_known ? ctl_text_size(m->free).text : "?",
                       m->version, m->grpc);
     } else {
         cb_buf_printf(rows, "-\t-\t-\t-\t-\t%s\n", m->grpc);

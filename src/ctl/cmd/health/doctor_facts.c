@@ -53,6 +53,7 @@ static struct doctor_member member_of(const struct ctl_member *m)
         COUNTER(idle_tubes),
         COUNTER(idle_tubes_limit),
         COUNTER(clients_refused),
+        COUNTER(namespaces_refused),
         .has_limits = ctl_status_counter(m, "configured_max_jobs") != NULL,
         COUNTER(configured_max_jobs),
         COUNTER(configured_max_bytes),
@@ -116,6 +117,7 @@ void doctor_facts_gather(struct doctor_facts *f,
     if (ctl_status_leader(&f->status) != NULL) {
         ask_for_proxies(f, ctl_status_leader(&f->status));
         ask_for_policies(f, ctl_status_leader(&f->status));
+        f->largest = ctl_usage_largest(&f->status);
     }
 }
 

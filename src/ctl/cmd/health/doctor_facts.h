@@ -12,6 +12,7 @@
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/ctl_targets.h"
 #include "ctl/jobs/ctl_tubes.h"
+#include "ctl/jobs/ctl_usage.h"
 
 /* Beyond what `coolbeans status` knows. The numbers are counters of Cluster.Status. */
 struct doctor_member {
@@ -26,7 +27,7 @@ struct doctor_member {
     uint64_t remembered_puts;
     uint64_t remembered_puts_limit; /* 0: a release up to 0.3.0, which has CB_RESENDS_MAX */
     uint64_t watches, watches_limit, idle_tubes, idle_tubes_limit;
-    uint64_t clients_refused;
+    uint64_t clients_refused, namespaces_refused;
     bool has_limits; /* releases up to 0.2.0 do not report the next two */
     uint64_t configured_max_jobs, configured_max_bytes;
 };
@@ -43,6 +44,7 @@ struct doctor_facts {
     struct ctl_tubes tubes;       /* the same, and if no policy has `group` */
     uint64_t forgotten_puts;      /* by all policies together */
     bool is_forgetting;           /* that number rose while it was watched */
+    struct ctl_largest largest;
 };
 
 /* `given_nodes` is the value of --nodes, or NULL. */

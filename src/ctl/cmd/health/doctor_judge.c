@@ -83,10 +83,22 @@ static bool is_quota_used(uint64_t used, uint64_t limit)
     return limit != 0 && used * 100 >= limit * QUOTA_USED_PERCENT;
 }
 
+/* Returns what precedes a phrase of struct ctl_largest. */
+static const char *separator(const char *phrase)
+{
+    return phrase[0] != '\0' ? "; " : "";
+}
+
 static void judge_quotas(const struct visit *v, const struct doctor_member *leader)
 {
+    const char *largest = v->facts->largest.by_clients;
     if (leader->clients_refused != 0) {
-        found(v, &check_clients_refused, "the cluster has no memory for more connections");
+        found(v, &check_clients_refused, "the cluster has no memory for more connections%s%s",
+              separator(largest), largest);
+    } else if (leader->namespaces_refused != 0) {
+        found(v, &check_clients_refused,
+              "the remaining memory for connections is kept for small namespaces%s%s",
+              separator(largest), largest);
     } else if (is_quota_used(leader->watches, leader->watches_limit)) {
         found(v, &check_many_watches, "clients have %" PRIu64 " watches, and the limit is %" PRIu64,
               leader->watches, leader->watches_limit);
@@ -187,7 +199,8 @@ static void judge_quorum(const struct visit *v)
         found(v, &check_even_members, "the cluster has %u members", voters);
     }
     if (ctl_status_problem(s)[0] != '\0') {
-        found(v, &check_puts_refused, "%s", ctl_status_problem(s));
+        const char *largest = v->facts->largest.by_jobs;
+        found(v, &check_puts_refused, "%s%s%s", ctl_status_problem(s), separator(largest), largest);
     }
     judge_quotas(v, &v->facts->members[v->leader - s->members]);
 }

@@ -2,11 +2,24 @@
 #include "ctl/client/ctl_repair.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/health/ctl_status_table.h"
+#include "ctl/jobs/ctl_usage.h"
 
 struct status_options {
     bool counters;
     uint64_t survives;
 };
+
+static void print_largest_namespace(const struct ctl_status *s)
+{
+    const struct ctl_member *leader = ctl_status_leader(s);
+    if (leader == NULL || (!leader->puts_refused && ctl_status_problem(s)[0] == '\0')) {
+        return;
+    }
+    const struct ctl_largest largest = ctl_usage_largest(s);
+    if (largest.by_jobs[0] != '\0') {
+        printf("\nOf all applications, %s; see 'coolbeans namespace list'.\n", largest.by_jobs);
+    }
+}
 
 static enum cli_exit run(struct cli *cli)
 {
@@ -25,6 +38,7 @@ static enum cli_exit run(struct cli *cli)
     } else {
         ctl_repair_find_moved(&s, ctl_targets_timeout_ms(t));
         ctl_status_print_table(&s, stdout);
+        print_largest_namespace(&s);
     }
     if (ctl_status_leader(&s) == NULL) {
         return CLI_UNAVAILABLE;

@@ -428,8 +428,10 @@ static enum cli_exit report_run(struct cli *cli, const struct cb_reply *reply)
         return CLI_DONE;
     }
     if (reply->code == CB_REPLY_FULL) {
-        cb_buf_append_str(&cli->error, "no job was put: the tube or the cluster is full; see "
-                                       "'coolbeans policy show TUBE' and 'coolbeans status'");
+        cb_buf_append_str(
+            &cli->error,
+            "no job was put: the tube, its namespace or the cluster is full; see "
+            "'coolbeans policy show TUBE', 'coolbeans namespace list' and 'coolbeans status'");
     } else if (reply->id != 0) {
         cb_buf_printf(&cli->error,
                       "no job was put: the schedule has --overlap skip, and its previous job is "

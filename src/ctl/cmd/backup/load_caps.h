@@ -1,0 +1,21 @@
+/* Restores the namespaces' caps of a backup.
+ *
+ * Owns:     nothing.
+ * Threads:  one.
+ * Errors:   false with one line in the run's `error`. */
+#ifndef CB_CTL_CMD_BACKUP_LOAD_CAPS_H
+#define CB_CTL_CMD_BACKUP_LOAD_CAPS_H
+
+#include "ctl/client/ctl_leader.h"
+#include "ctl/cmd/backup/backup_run.h"
+
+/* Returns false if the run's options exclude the caps. */
+bool load_caps_are_wanted(const struct backup_run *r);
+/* Sets those of the list whose namespaces have none. A repeated load sets nothing. */
+CB_MUST_USE bool load_caps(struct backup_run *r,
+                           struct ctl_leader *leader,
+                           const struct ctl_targets *targets,
+                           struct cb_span list,
+                           bool is_repeated);
+
+#endif
