@@ -164,6 +164,31 @@ static bool same_namespace(struct diff *d,
            SAME(job_timeouts);
 }
 
+static bool same_usage(struct diff *d, const struct model *m, const struct jsm *j)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        n += m->tubes[i]->is_namespace;
+    }
+    about(d, "namespaces", n);
+    bool is_same = same(d, "rows", n + (n > 0), jsm_namespace_usage_count(j));
+    for (uint32_t i = 0; is_same && i < jsm_namespace_usage_count(j); i++) {
+        char first[CB_TUBE_NAME_MAX + 1] = "";
+        const struct jsm_namespace_usage vb = jsm_namespace_usage_at(j, i), *b = &vb;
+        if (i > 0) {
+            (void)snprintf(first, sizeof first, "%.*s/default", (int)b->name.len,
+                           (const char *)b->name.ptr);
+        }
+        const struct jsm_namespace_usage va = model_usage(m, model_tube(m, cb_span_str(first))),
+                                         *a = &va;
+        about(d, "usage of namespace", i);
+        is_same = SAME_SPAN(name) && SAME(jobs) && SAME(bytes) && SAME(max_jobs) &&
+                  SAME(max_bytes) && SAME(tubes) && SAME(watches) && SAME(connections) &&
+                  SAME(remembered_puts);
+    }
+    return is_same;
+}
+
 static bool
 same_group(struct diff *d, const struct jsm_group_view *a, const struct jsm_group_view *b)
 {
@@ -559,5 +584,5 @@ bool lockstep_same_state(const struct model *m,
            same_all_jobs(d, m, j) &&
            same(d, "bytes of bodies", model_body_bytes(m), jsm_body_bytes(j)) &&
            same_conns(d, m, j) && same_stats(d, m, j) && same_operator_state(d, m, j) &&
-           same_policies(d, m, j) && same_schedules(d, m, j);
+           same_policies(d, m, j) && same_schedules(d, m, j) && same_usage(d, m, j);
 }

@@ -318,6 +318,7 @@ static struct cb_command add_fields(struct cb_rng *rng,
         break;
     case CB_OP_PAUSE_TUBE:
     case CB_OP_PAUSE_KEPT:
+    case CB_OP_TUBE_PAUSE:
         q.tube = tube_name(below(rng, p->tubes));
         q.delay = percent(rng, 30) ? 0 : below(rng, p->delay_max + 1);
         break;
@@ -381,6 +382,11 @@ static struct cb_command make_command(struct cb_rng *rng,
                                       const struct model *m,
                                       uint64_t session)
 {
+    if (m->level >= cb_op_specs[CB_OP_NAMESPACE_CAPS].level && percent(rng, 1)) {
+        return percent(rng, 60)
+                   ? lockstep_caps(rng, m, cb_span_str(percent(rng, 70) ? "tube-2" : "tube-22"))
+                   : add_fields(rng, p, m, session, (struct cb_command){.op = CB_OP_TUBE_PAUSE});
+    }
     struct cb_command q = {.op = pick_op(rng, p)};
     bool adds_job = cb_op_is_put(q.op) || q.op == CB_OP_LOAD_JOB;
     if (m->n_jobs > p->jobs_soft_max && adds_job && percent(rng, 80)) {

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/cb_caps.h"
 #include "common/base/cb_limits.h"
 
 #define POLICIES_MAX 4
@@ -90,6 +91,22 @@ void lockstep_policies(struct cb_rng *rng,
     for (uint32_t i = 0; i < n; i++) {
         cb_policy_encode(out, &all[i]);
     }
+}
+
+struct cb_command lockstep_caps(struct cb_rng *rng, const struct model *m, struct cb_span ns)
+{
+    struct cb_caps caps = {.ns = ns};
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
+        if (model_is_in_namespace(m->jobs[i]->tube, ns)) {
+            caps.jobs++;
+            caps.bytes += m->jobs[i]->body.len;
+        }
+    }
+    caps.jobs = cb_rng_chance(rng, 1, 2) ? cb_rng_below(rng, caps.jobs + 5) : 0;
+    caps.bytes = cb_rng_chance(rng, 1, 3) ? caps.bytes + cb_rng_below(rng, 300) : 0;
+    return cb_caps_command(&caps, cb_rng_chance(rng, 2, 3)
+                                      ? CB_CAPS_JOBS | CB_CAPS_BYTES
+                                      : (uint32_t)cb_rng_below(rng, CB_CAPS_FLAGS + 1));
 }
 
 bool lockstep_has_failed(const struct model *m, const struct model_job *j)

@@ -17,6 +17,9 @@ const struct model_job *lockstep_pick_job(struct cb_rng *rng,
                                           const struct model *m,
                                           bool (*wanted)(const struct model *m,
                                                          const struct model_job *j));
+/* Returns a change of a namespace's caps, mostly to a little more than it holds. */
+struct cb_command lockstep_caps(struct cb_rng *rng, const struct model *m, struct cb_span ns);
+
 bool lockstep_has_failed(const struct model *m, const struct model_job *j);
 
 #endif

@@ -53,6 +53,7 @@
 
 #include "common/base/cb_rng.h"
 #include "node/jsm/jsm.h"
+#include "node/jsm/jsm_namespace.h"
 
 struct model_bytes {
     uint8_t *ptr;
@@ -111,7 +112,8 @@ struct model_tube {
     uint64_t total_jobs, cmd_delete, cmd_pause_tube;
     bool is_namespace; /* it is the `default` of one, and has its totals */
     uint64_t namespace_jobs, namespace_timeouts;
-    uint32_t pause; /* seconds, 0 when not paused */
+    uint64_t max_jobs, max_bytes; /* the caps of that namespace */
+    uint32_t pause;               /* seconds, 0 when not paused */
     uint64_t pause_end;
     bool is_pause_kept;
     bool unmatched;
@@ -236,6 +238,7 @@ struct model {
     uint64_t n_removed;                       /* jobs that a policy has deleted */
     uint64_t n_absorbed;                      /* puts that got INSERTED and no new job */
     uint64_t n_rates_forgotten;
+    uint64_t n_capped; /* puts that the caps of a namespace have refused */
     uint64_t n_standbys_kept, n_standbys_run;
     uint64_t n_late_puts, n_awaited, n_retries_superseded;
     struct model_resend *resends; /* oldest first */
@@ -300,7 +303,9 @@ enum jsm_outcome model_read_reserve_in(const struct model *m,
 void model_read_stats(const struct model *m, struct jsm_view *out);
 bool model_is_in_namespace(const struct model_tube *t, struct cb_span ns);
 /* Returns the `default` of the open namespace that contains the tube, or NULL. */
-struct model_tube *model_namespace_of(const struct model *m, const struct model_tube *t);
+struct model_tube *model_namespace_of(const struct model *m, struct cb_span tube);
+/* Returns what a namespace holds. `first` is its `default`, or NULL for everything outside. */
+struct jsm_namespace_usage model_usage(const struct model *m, const struct model_tube *first);
 void model_namespace_count(struct model *m,
                            const struct model_tube *t,
                            uint64_t jobs,

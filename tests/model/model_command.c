@@ -92,6 +92,24 @@ static uint32_t kick(struct model *m, struct model_conn *c, const struct cb_comm
     return (uint32_t)n;
 }
 
+void model_pause(struct model *m, const struct cb_command *q)
+{
+    bool is_kept = q->op != CB_OP_PAUSE_TUBE;
+    struct model_tube *t =
+        is_kept && q->delay > 0 ? model_tube_make(m, q->tube) : model_tube(m, q->tube);
+    if (t != NULL) {
+        t->is_pause_kept = q->delay > 0 && (is_kept || t->is_pause_kept);
+        t->cmd_pause_tube++;
+        t->pause = q->delay;
+        t->pause_end = m->now + q->delay * CB_NS_PER_S;
+        if (t->pause == 0) {
+            model_note(t, m);
+            model_match(m);
+            model_tube_maybe_die(m, t);
+        }
+    }
+}
+
 static void
 pause_tube(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
@@ -105,20 +123,9 @@ pause_tube(struct model *m, struct model_conn *c, uint64_t request, const struct
         model_answer_plain(m, c, request, JSM_OUT_OF_MEMORY);
         return;
     }
-    struct model_tube *t =
-        is_kept && q->delay > 0 ? model_tube_make(m, q->tube) : model_tube(m, q->tube);
-    model_answer_plain(m, c, request, t == NULL && !is_kept ? JSM_NOT_FOUND : JSM_PAUSED);
-    if (t != NULL) {
-        t->is_pause_kept = q->delay > 0 && (is_kept || t->is_pause_kept);
-        t->cmd_pause_tube++;
-        t->pause = q->delay;
-        t->pause_end = m->now + q->delay * CB_NS_PER_S;
-        if (t->pause == 0) {
-            model_note(t, m);
-            model_match(m);
-            model_tube_maybe_die(m, t);
-        }
-    }
+    model_answer_plain(m, c, request,
+                       is_kept || model_tube(m, q->tube) != NULL ? JSM_PAUSED : JSM_NOT_FOUND);
+    model_pause(m, q);
 }
 
 static void

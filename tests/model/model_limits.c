@@ -25,12 +25,17 @@ struct jsm_limits model_small_bounds(struct cb_rng *rng)
     return b;
 }
 
-bool model_exceeds(const struct model *m, enum jsm_limit bound, uint64_t n)
+static uint64_t limit_of(const struct model *m, enum jsm_limit bound)
 {
     const uint64_t quotas[JSM_LIMIT_END] = {[JSM_LIMIT_ALL_WATCHES] = m->quotas.watches,
                                             [JSM_LIMIT_REMEMBERED] = m->quotas.remembered,
                                             [JSM_LIMIT_IDLE_TUBES] = m->quotas.idle_tubes};
-    return n > m->bounds.max[bound] || (quotas[bound] != 0 && n > quotas[bound]);
+    return cb_min(m->bounds.max[bound], quotas[bound] != 0 ? quotas[bound] : UINT64_MAX);
+}
+
+bool model_exceeds(const struct model *m, enum jsm_limit bound, uint64_t n)
+{
+    return n > limit_of(m, bound);
 }
 
 /* ---- watches ---- */
@@ -41,10 +46,15 @@ bool model_may_watch(const struct model *m, const struct model_conn *c, struct c
     for (uint32_t i = 0; i < m->n_conns; i++) {
         all += m->conns[i]->n_watched;
     }
-    return m->level < JSM_LEVEL_RECEIPTS || model_watches(c, model_tube(m, tube)) ||
-           c->n_watched < m->bounds.few_watches ||
-           !(model_exceeds(m, JSM_LIMIT_WATCHES, c->n_watched + 1) ||
-             model_exceeds(m, JSM_LIMIT_ALL_WATCHES, all + 1));
+    if (m->level < JSM_LEVEL_RECEIPTS || model_watches(c, model_tube(m, tube)) ||
+        c->n_watched < CB_TUBE_LIST_WATCHED_MAX) {
+        return true;
+    }
+    bool has_few = c->n_watched < m->bounds.few_watches;
+    uint64_t limit = limit_of(m, JSM_LIMIT_ALL_WATCHES) * (has_few ? 5 : 4) / 4;
+    uint64_t held = model_usage(m, model_namespace_of(m, model_span(c->used->name))).watches;
+    return !(model_is_crowded(m, all + 1, limit) && model_is_large(held + 1, limit)) &&
+           (has_few || !(model_exceeds(m, JSM_LIMIT_WATCHES, c->n_watched + 1) || all + 1 > limit));
 }
 
 uint32_t model_watch_steps(const struct model *m, const struct model_conn *c)
@@ -86,34 +96,55 @@ static bool is_idle(const struct model *m, const struct model_tube *t)
            !has_jobs(m, t) && !has_clients(m, t);
 }
 
-static uint32_t count_tubes_of_jobs(const struct model *m)
+/* Counts those of all namespaces, or those of the namespace of the tube `beside`. */
+static uint32_t count_tubes_of_jobs(const struct model *m, struct cb_span beside)
 {
+    const struct model_tube *first = model_namespace_of(m, beside);
     uint32_t n = 0;
     for (uint32_t i = 0; i < m->n_tubes; i++) {
-        n += !has_clients(m, m->tubes[i]) && !is_idle(m, m->tubes[i]);
+        const struct model_tube *t = m->tubes[i];
+        n += !has_clients(m, t) && !is_idle(m, t) &&
+             (beside.len == 0 || model_namespace_of(m, model_span(t->name)) == first);
     }
     return n;
 }
 
+static bool is_one_too_many(const struct model *m, struct cb_span name)
+{
+    uint64_t limit = limit_of(m, JSM_LIMIT_TUBES);
+    if (2 * (m->n_tubes + 1) <= limit) {
+        return false; /* saves the counting */
+    }
+    uint64_t n = count_tubes_of_jobs(m, CB_SPAN_NULL) + 1;
+    return n > limit || (model_is_crowded(m, n, limit) &&
+                         model_is_large(count_tubes_of_jobs(m, name) + 1, limit));
+}
+
 bool model_has_too_many_tubes(const struct model *m, const struct model_tube *t)
 {
-    return m->level >= JSM_LEVEL_RECEIPTS && model_exceeds(m, JSM_LIMIT_TUBES, m->n_tubes) &&
-           !has_jobs(m, t) && model_exceeds(m, JSM_LIMIT_TUBES, count_tubes_of_jobs(m) + 1);
+    return m->level >= JSM_LEVEL_RECEIPTS && is_one_too_many(m, model_span(t->name)) &&
+           !has_jobs(m, t);
 }
 
 bool model_refuses_tube(const struct model *m, struct cb_span name)
 {
-    uint64_t weight = m->short_of_space ? 1000 : 1;
     return m->level >= JSM_LEVEL_RECEIPTS && model_tube(m, name) == NULL &&
-           model_exceeds(m, JSM_LIMIT_TUBES, (count_tubes_of_jobs(m) + 1) * weight);
+           (m->short_of_space
+                ? model_exceeds(m, JSM_LIMIT_TUBES,
+                                (count_tubes_of_jobs(m, CB_SPAN_NULL) + 1) * UINT64_C(1000))
+                : is_one_too_many(m, name));
 }
 
 bool model_refuses_kept_pause(const struct model *m, struct cb_span name)
 {
     const struct model_tube *t = model_tube(m, name);
-    return t == NULL ? model_refuses_tube(m, name)
-                     : !model_has_kept_pause(t) && !has_jobs(m, t) &&
-                           model_exceeds(m, JSM_LIMIT_TUBES, count_tubes_of_jobs(m) + 1);
+    const struct model_tube *first = model_namespace_of(m, name);
+    if (t != NULL && (model_has_kept_pause(t) || has_jobs(m, t))) {
+        return false;
+    }
+    return (t == NULL ? model_refuses_tube(m, name) : is_one_too_many(m, name)) ||
+           (first != NULL && first->max_jobs != 0 &&
+            count_tubes_of_jobs(m, name) > first->max_jobs);
 }
 
 static uint64_t grants_of(const struct model_tube *t)

@@ -205,11 +205,24 @@ static struct cb_reply change_job(struct model *m, const struct cb_command *q)
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = q->id};
 }
 
+static struct cb_reply pause_tube(struct model *m, const struct cb_command *q)
+{
+    if (q->delay > 0 && model_refuses_kept_pause(m, q->tube)) {
+        return (struct cb_reply){.code = CB_REPLY_FULL};
+    }
+    model_pause(m, q);
+    return (struct cb_reply){.code = CB_REPLY_DONE};
+}
+
 static struct cb_reply operate(struct model *m, const struct cb_command *q)
 {
     struct model_source *s = model_source(m, q->token);
-    if (m->level < JSM_LEVEL_OPERATOR) {
+    bool is_newer = q->op == CB_OP_TUBE_PAUSE || q->op == CB_OP_NAMESPACE_CAPS;
+    if (m->level < (is_newer ? JSM_LEVEL_ORDER : JSM_LEVEL_OPERATOR)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
+    if (is_newer) {
+        return q->op == CB_OP_TUBE_PAUSE ? pause_tube(m, q) : model_set_caps(m, q);
     }
     if (q->op == CB_OP_RAISE_NEXT_ID) {
         raise_next_id(m, q->id);

@@ -39,10 +39,13 @@ static bool admit(struct model *m, const struct put *p, uint64_t jobs, uint64_t 
         return true;
     }
     if (fits(m, jobs, bytes) && !model_has_too_many_tubes(m, p->tube)) {
-        if (cap == NULL) {
+        if (cap != NULL) {
+            model_count(m, cap, CB_ACTION_REFUSED);
+        } else if (model_fits_namespace(m, model_span(p->tube->name), jobs, bytes)) {
             return true;
+        } else {
+            m->n_capped++;
         }
-        model_count(m, cap, CB_ACTION_REFUSED);
     }
     model_answer_plain(m, p->conn, p->request, JSM_OUT_OF_MEMORY);
     return false;
@@ -387,6 +390,7 @@ static void put_resendable(struct model *m, struct put *p, const struct cb_comma
     p->is_tracked = q->op != CB_OP_PUT;
     struct model_resend *first = model_find_resend(m, p->conn, q);
     bool has_room = fits(m, 1, q->body.len) && model_cap(m, p->tube, 1, q->body.len) == NULL &&
+                    model_fits_namespace(m, model_span(p->tube->name), 1, q->body.len) &&
                     model_may_stand_by(m, q->body.len);
     struct model_resend r = {.is_tracked = true,
                              .pri = q->pri,

@@ -113,23 +113,28 @@ static uint64_t window_size(const struct model *m, uint64_t window)
     return n;
 }
 
-/* Returns the oldest put of the largest of the windows that are closed, or else of all. */
+/* Returns the oldest put of the largest of the windows that are closed, or else of those of the
+ * largest namespace. */
 static const struct model_resend *oldest_of_largest(const struct model *m)
 {
-    const struct model_resend *best = &m->resends[0];
-    uint64_t best_size = window_size(m, best->window);
-    for (uint32_t i = 1; i < m->n_resends; i++) {
+    const struct model_tube *largest = model_most_remembered(m);
+    const struct model_resend *best = NULL;
+    uint64_t best_size = 0;
+    for (uint32_t i = 0; i < m->n_resends; i++) {
         const struct model_resend *r = &m->resends[i];
-        if (r->window == m->resends[i - 1].window || r->is_closed < best->is_closed) {
+        if ((i > 0 && r->window == m->resends[i - 1].window) ||
+            (best != NULL && r->is_closed < best->is_closed) ||
+            (m->level >= JSM_LEVEL_ORDER && !r->is_closed && model_share_of(m, r) != largest)) {
             continue;
         }
         uint64_t size = window_size(m, r->window);
-        if (r->is_closed > best->is_closed || size > best_size ||
+        if (best == NULL || r->is_closed > best->is_closed || size > best_size ||
             (size == best_size && r->window < best->window)) {
             best = r;
             best_size = size;
         }
     }
+    CB_ASSERT(best != NULL);
     return best;
 }
 

@@ -179,6 +179,19 @@ void model_windows_fini(struct model *m);
 
 void model_purge_windows(struct model *m);
 
+/* model_namespace.c; a namespace is given as in model_usage. */
+const struct model_tube *model_share_of(const struct model *m, const struct model_resend *r);
+/* Of equals it returns the first by name. */
+const struct model_tube *model_most_remembered(const struct model *m);
+/* A crowded table does not grow for a namespace that would be large. */
+bool model_is_crowded(const struct model *m, uint64_t total, uint64_t limit);
+bool model_is_large(uint64_t held, uint64_t limit);
+bool model_fits_namespace(const struct model *m,
+                          struct cb_span tube,
+                          uint64_t jobs,
+                          uint64_t bytes);
+struct cb_reply model_set_caps(struct model *m, const struct cb_command *q);
+
 /* model_limits.c */
 /* Returns true if `n` is above the limit or its quota. */
 bool model_exceeds(const struct model *m, enum jsm_limit bound, uint64_t n);
@@ -199,6 +212,8 @@ void model_conn_command(struct model *m,
                         struct model_session *s,
                         uint64_t request,
                         const struct cb_command *q);
+/* Applies a pause that was not refused. */
+void model_pause(struct model *m, const struct cb_command *q);
 void model_request(struct model *m, const struct jsm_item *it);
 
 #endif

@@ -65,7 +65,7 @@ struct run {
 /* What the logs reached: a random test that never gets there proves nothing about it. */
 static struct {
     uint64_t outcomes[JSM_OUTCOME_END], replies[CB_REPLY_END];
-    uint64_t starved, suspended, dropped;
+    uint64_t starved, suspended, dropped, capped;
     uint64_t bodies_away, results_away;
     uint64_t superseded, standbys_run, standbys_dropped;
     uint64_t late_puts, awaited, retries_superseded, resumed;
@@ -111,6 +111,7 @@ static bool is_starved(const struct model *m, const struct model_session *s)
 static void note_reached(const struct model *m)
 {
     reached.dropped += m->dropped;
+    reached.capped += m->n_capped;
     reached.superseded += m->n_actions[CB_ACTION_SUPERSEDED] > 0;
     reached.late_puts += m->n_late_puts;
     reached.awaited += m->n_awaited;
@@ -412,6 +413,7 @@ static void test_lockstep(void **state)
                 reached.steps[CB_STEP_DEAD_LETTERED] > 0);
     assert_true(reached.bodies_away > 0 && reached.results_away > 0);
     assert_true(reached.starved > 10 && reached.suspended > 0 && reached.dropped > 0);
+    assert_true(reached.capped > 0);
 }
 
 static void read_options(int argc, char **argv)

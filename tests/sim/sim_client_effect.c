@@ -286,6 +286,12 @@ static struct cb_span without_policy_keys(struct cb_span yaml)
     return end != NULL ? cb_span(yaml.ptr, (size_t)(end + 1 - yaml.ptr)) : yaml;
 }
 
+static struct cb_span without_namespace_keys(struct cb_span yaml)
+{
+    const uint8_t *key = memmem(yaml.ptr, yaml.len, "\nnamespace: ", strlen("\nnamespace: "));
+    return key != NULL ? cb_span(yaml.ptr, (size_t)(key + 1 - yaml.ptr)) : yaml;
+}
+
 static const char *yaml_came(struct sim_client *c, const struct sc_sent *s, struct cb_span yaml)
 {
     struct hist_record *r = history_at(c->shared->history, s->place);
@@ -294,7 +300,8 @@ static const char *yaml_came(struct sim_client *c, const struct sc_sent *s, stru
         return sc_yaml_stats_job(c->shared->has_policies ? without_policy_keys(yaml) : yaml,
                                  c->shared, r);
     case SC_STATS_TUBE:
-        return sc_yaml_stats_tube(yaml, sc_tube_name(c->shared, s->tube), r);
+        return sc_yaml_stats_tube(c->shared->has_policies ? without_namespace_keys(yaml) : yaml,
+                                  sc_tube_name(c->shared, s->tube), r);
     case SC_STATS:
         return sc_yaml_stats(yaml, r);
     case SC_LIST_TUBES:

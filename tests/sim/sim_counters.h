@@ -50,6 +50,9 @@
     X(policy_duplicates, "puts that unique matched")                                               \
     X(policy_resends, "puts that dedup-window matched")                                            \
     X(policy_refusals, "puts that a full tube refused")                                            \
+    X(caps_set, "changes of the caps of a namespace")                                              \
+    X(cap_refusals, "puts that those caps refused")                                                \
+    X(tubes_paused, "pauses by an operator")                                                       \
     X(policy_throttles, "reservations that reached a limit")                                       \
     X(limit_WATCHES, "times the limit of watches of one connection was reached")                   \
     X(limit_ALL_WATCHES, "times the limit of watches of all connections was reached")              \

@@ -58,6 +58,18 @@ static void check_grant(struct sim_oracle *o, const struct model_job *j, uint64_
     }
 }
 
+static void check_caps(const struct sim_oracle *o, const struct model_job *j)
+{
+    const struct model_tube *first = model_namespace_of(o->model, model_span(j->tube->name));
+    if (first == NULL) {
+        return;
+    }
+    const struct jsm_namespace_usage u = model_usage(o->model, first);
+    if ((u.max_jobs != 0 && u.jobs > u.max_jobs) || (u.max_bytes != 0 && u.bytes > u.max_bytes)) {
+        sim_oracle_violated(o, "P20", "job %" PRIu64 " takes its namespace above a cap", j->id);
+    }
+}
+
 void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r)
 {
     const struct model *m = o->model;
@@ -79,6 +91,7 @@ void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r)
     } else if (j != NULL && j->state == 0 && !replaces) { /* a put that has created it */
         check_limit(o, j, CB_POLICY_MAX_JOBS, n_jobs);
         check_limit(o, j, CB_POLICY_MAX_BYTES, n_bytes);
+        check_caps(o, j);
     }
 }
 

@@ -1,5 +1,8 @@
-/* An operator who keeps changing the policies and redrives failed jobs, under all faults.
- * sim_oracle_policy.c checks the limits. */
+/* An operator who keeps changing the policies and the caps of namespaces, pauses tubes and redrives
+ * failed jobs, under all faults. sim_oracle_policy.c checks the limits. */
+#include <stdio.h>
+
+#include "common/base/cb_caps.h"
 #include "common/base/cb_mem.h"
 #include "model/lockstep_policy.h"
 #include "sim/sim_client_internal.h"
@@ -7,6 +10,7 @@
 
 #define TUBES 4
 #define BODIES 4
+#define NAMESPACE "n"
 #define BODY_SIZE 100 /* long enough to be evicted from the body cache */
 
 struct call {
@@ -41,6 +45,8 @@ static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
             count_keep(s);
         }
         s->counters.jobs_redriven += c->command.op == CB_OP_REDRIVE;
+        s->counters.caps_set += c->command.op == CB_OP_NAMESPACE_CAPS;
+        s->counters.tubes_paused += c->command.op == CB_OP_TUBE_PAUSE;
         sim_apps_begin(s, c->sent_ns);
     }
     call_destroy(c);
@@ -120,6 +126,41 @@ static bool fill_for_schedules(struct sim *s, struct call *c)
     return s->options.has_policies && sim_schedules_fill(s, &c->command, &c->bytes);
 }
 
+static bool has_namespace(const struct sim *s)
+{
+    return s->options.has_policies && s->options.seed % 3 == 0;
+}
+
+/* The clients stay on an ordinary listener, and use the tubes' full names. */
+static void move_tubes_into_namespace(struct sim_client_shared *shared)
+{
+    for (unsigned i = 2; i < SC_TUBES_MAX; i += 2) {
+        (void)snprintf(shared->tube_names[i], sizeof(shared->tube_names[i]), NAMESPACE "/%u", i);
+    }
+    memcpy(shared->tube_names[1], NAMESPACE "/default", sizeof(NAMESPACE "/default"));
+}
+
+static bool fill_for_namespace(struct sim *s, struct call *c)
+{
+    const struct model *m = sim_oracle_model(s->oracle);
+    const struct cb_caps none = {.ns = cb_span_str(NAMESPACE)};
+    if (!has_namespace(s) || m->level < cb_op_specs[CB_OP_NAMESPACE_CAPS].level) {
+        return false;
+    }
+    const struct model_tube *first = model_tube(m, tube_name(s, 1));
+    if (s->faults_are_over) {
+        c->command = cb_caps_command(&none, CB_CAPS_JOBS | CB_CAPS_BYTES);
+        return first != NULL && (first->max_jobs | first->max_bytes) != 0;
+    }
+    c->command = lockstep_caps(&s->rng, m, none.ns);
+    if (sim_one_in(s, 4)) {
+        c->command = (struct cb_command){.op = CB_OP_TUBE_PAUSE};
+        c->command.tube = tube_name(s, (uint16_t)sim_between(s, 0, TUBES - 1));
+        c->command.delay = (uint32_t)sim_between(s, 0, 2);
+    }
+    return true;
+}
+
 static void call_leader(struct sim *s, bool (*prepare)(struct sim *s, struct call *c))
 {
     struct call *c = cb_calloc(1, sizeof(*c));
@@ -137,11 +178,15 @@ static void on_tick(void *arg)
     struct sim *s = arg;
     call_leader(s, fill);
     call_leader(s, fill_for_schedules);
+    call_leader(s, fill_for_namespace);
     sim_at(s, sim_now(s) + sim_between(s, MILLIS(100), SECONDS(2)), on_tick, s);
 }
 
 void sim_policies_start(struct sim *s)
 {
+    if (has_namespace(s)) {
+        move_tubes_into_namespace(s->shared);
+    }
     if (s->options.has_policies || s->options.has_apps) {
         s->shared->has_policies = true;
         s->shared->has_small_limits = s->options.has_small_limits;
@@ -174,5 +219,6 @@ void sim_policies_end(struct sim *s)
     s->counters.policy_duplicates += n[CB_ACTION_DUPLICATE];
     s->counters.policy_resends += n[CB_ACTION_RESEND];
     s->counters.policy_refusals += n[CB_ACTION_REFUSED];
+    s->counters.cap_refusals += sim_oracle_model(s->oracle)->n_capped;
     s->counters.policy_throttles += n[CB_ACTION_THROTTLED];
 }
