@@ -1,4 +1,4 @@
-"""Entries for the commands that change policies, and for redrive."""
+"""Entries for the commands that change policies and caps, and for redrive."""
 
 from cbtest.testing import equal
 from entry import Entry, WithJobs, expect
@@ -59,6 +59,19 @@ class Apply(ChangesPolicies):
         equal(self.values(), self.wanted, "the policies")
 
 
+class NamespaceSet(ChangesPolicies):
+    command = "namespace set"
+    keys = ("max-jobs", "max-bytes")
+
+    def arguments(self, nth):
+        return [self.name, f"{self.key(nth)}=7", self.c.via_nodes]
+
+    def verify(self, results):
+        row, = self.c.tool.json("namespace", "list", "--namespace", self.name, self.c.via_nodes)["namespaces"]
+        equal({key for key in self.keys if row[key.replace("-", "_")] == 7},
+              {self.key(nth) for nth in range(len(results))}, "the caps")
+
+
 class Redrive(WithJobs):
     command, each = "redrive", 40
 
@@ -71,4 +84,4 @@ class Redrive(WithJobs):
         expect(self.c, self.name, ready=self.ready + self.buried, delayed=self.delayed)
 
 
-ENTRIES = [Set, Unset, Apply, Redrive]
+ENTRIES = [Set, Unset, Apply, NamespaceSet, Redrive]

@@ -105,6 +105,7 @@ def scrape(options):
         tool = c.start_all().tool.using(c.via_nodes)
         until("the newest feature level", 60,
               lambda: tool("policy", "set", "t", "group=json:g", "concurrency=1", code=None).returncode == 0)
+        tool("namespace", "set", "shop", "max-jobs=9", "max-bytes=1k")
         tool("schedule", "set", "s", "--every", "1s", "--overlap", "skip", "--tube", "t", "body")
         with c.client() as client:
             client.use("t")

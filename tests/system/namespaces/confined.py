@@ -85,7 +85,7 @@ OPERATIONS = {
     "SCHEDULE_STEP": [],  # see `schedule run`
 }
 # What a forbidden operation needs in order to be valid.
-VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE_SET": {10: "shop"}}
+VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE_CAPS": {10: "shop"}}
 TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
           "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job"}

@@ -8,7 +8,7 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
 READS = {"Cluster/Status", "Jobs/ListTubes", "Jobs/ListJobs", "Jobs/Tail", "Jobs/ListPolicies", "Jobs/ListSchedules",
-         "Jobs/ListWorkers", "Jobs/ListHistory"}
+         "Jobs/ListWorkers", "Jobs/ListHistory", "Jobs/ListNamespaces"}
 
 
 def issue(c):
