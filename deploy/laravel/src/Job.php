@@ -32,6 +32,7 @@ final class Job extends LaravelJob implements JobContract
     private string $body;
     private ?int $connection;
     private int $attempts;
+    private float $started;
     private ?Cache $cache = null;
     /** @var array{kicks: string, before: int, retryUntil?: int|null}|null */
     private ?array $round = null;
@@ -51,6 +52,7 @@ final class Job extends LaravelJob implements JobContract
         $this->container = $container;
         $this->connectionName = $connectionName;
         $this->queue = $queue;
+        $this->started = microtime(true);
         $this->id = $reserved->number;
         $this->body = $reserved->body;
         $this->connection = $client->connection();
@@ -192,6 +194,9 @@ final class Job extends LaravelJob implements JobContract
             usleep(self::RECONNECT_PAUSE_US);
         }
         $this->isBuried = $end === 'buried';
+        if (!$this->isBuried && microtime(true) - $this->started >= (int) $this->stats['ttr'] - 1) {
+            $this->removeRow(); // another worker may have given the job up meanwhile
+        }
         $this->reportOnly(fn () => $this->cache?->forget($this->roundKey()));
     }
 

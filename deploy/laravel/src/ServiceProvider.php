@@ -6,6 +6,7 @@ namespace Coolbeans\Laravel;
 
 use Illuminate\Queue\Console\RetryCommand as LaravelRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
+use Illuminate\Queue\Events\JobProcessing;
 use Illuminate\Queue\Events\JobTimedOut;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Support\ServiceProvider as LaravelServiceProvider;
@@ -31,6 +32,28 @@ final class ServiceProvider extends LaravelServiceProvider
             if ($event->job instanceof Job) {
                 $event->job->sendError($event->exception ?? 'The job has timed out.');
             }
+        });
+        $this->reportFatalErrors();
+    }
+
+    /** PHP throws no exception when it runs out of memory or time. */
+    private function reportFatalErrors(): void
+    {
+        $running = null;
+        $this->app['events']->listen(JobProcessing::class, function (JobProcessing $event) use (&$running): void {
+            if (!$event->job instanceof Job) {
+                return;
+            }
+            if ($running === null) {
+                register_shutdown_function(function () use (&$running): void {
+                    $error = error_get_last();
+                    if (($error['type'] ?? 0) & (E_ERROR | E_COMPILE_ERROR) && !$running->isDeletedOrReleased()) {
+                        ini_set('memory_limit', '-1');
+                        $running->sendError("Fatal error: {$error['message']}\nat {$error['file']}:{$error['line']}");
+                    }
+                });
+            }
+            $running = $event->job;
         });
     }
 }

@@ -1,7 +1,7 @@
 /* Selects jobs by their group and their body. The tool compares bodies itself, so that no release
  * of a node can ignore that part of a filter. ctl_queue.c refuses a leader that ignores the group.
  *
- * Owns:     nothing; `grep` is borrowed. A zeroed filter selects every job.
+ * Owns:     nothing; its texts are borrowed. A zeroed filter selects every job.
  * Threads:  any. */
 #ifndef CB_CTL_JOBS_CTL_FILTER_H
 #define CB_CTL_JOBS_CTL_FILTER_H
@@ -14,12 +14,14 @@ struct ctl_filter_field {
     uint8_t path[CB_JSON_PATH_MAX];
     uint8_t value[CB_GROUP_NAME_MAX]; /* as the name of a group */
     size_t path_len, value_len;
+    const char *text; /* borrowed; it can also be a framework's argument */
 };
 
 /* A job must match all parts. */
 struct ctl_filter {
-    const char *grep;  /* NULL: any */
-    const char *group; /* NULL: any */
+    const char *grep;     /* NULL: any */
+    const char *group;    /* NULL: any */
+    const char *schedule; /* that put the job, as the history knows; NULL: any */
     struct ctl_filter_field fields[CB_OPTION_LIST_MAX];
     size_t n_fields;
     /* NULL: any. It gets a listed job with its body and its error text. */

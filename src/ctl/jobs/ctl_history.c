@@ -5,6 +5,7 @@
 #include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
+#include "ctl/jobs/ctl_record.h"
 
 /* A member that is further behind the others may be cut off. */
 #define LAG_MAX_MS 1000
@@ -206,6 +207,15 @@ bool ctl_history_find(struct ctl_history *h, uint64_t id, const struct wire_reco
     return ok;
 }
 
+static uint64_t *ids_of(const struct wire_job_row *jobs, size_t n)
+{
+    uint64_t *ids = cb_calloc(n + 1, sizeof(*ids));
+    for (size_t i = 0; i < n; i++) {
+        ids[i] = jobs[i].id;
+    }
+    return ids;
+}
+
 struct error_search {
     struct wire_job_row *job, *end;
     struct cb_buf *texts;
@@ -214,13 +224,13 @@ struct error_search {
 static void copy_error(void *data, const struct wire_record *record)
 {
     struct error_search *s = data;
-    const struct wire_step *error = wire_record_find(record, CB_STEP_ERROR);
     while (s->job < s->end && s->job->id != record->id) {
         s->job++;
     }
-    if (error != NULL && s->job < s->end) {
-        cb_buf_append(s->texts, error->text.ptr, error->text.len);
-        s->job++->error.len = error->text.len;
+    if (s->job < s->end) {
+        struct cb_span error = ctl_record_error(record, s->job->reserves);
+        cb_buf_append(s->texts, error.ptr, error.len);
+        s->job++->error.len = error.len;
     }
 }
 
@@ -231,10 +241,7 @@ void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, si
     }
     struct error_search search = {jobs, jobs + n, &h->errors};
     struct cb_buf ignored = CB_BUF_NULL;
-    uint64_t *ids = cb_malloc(n * sizeof(*ids));
-    for (size_t i = 0; i < n; i++) {
-        ids[i] = jobs[i].id;
-    }
+    uint64_t *ids = ids_of(jobs, n);
     cb_buf_clear(&h->errors);
     h->has_failed = !look_up(h, ids, n, copy_error, &search, &ignored);
     for (size_t i = 0, at = 0; i < n; at += jobs[i++].error.len) {
@@ -242,6 +249,53 @@ void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, si
     }
     cb_buf_fini(&ignored);
     cb_free(ids);
+}
+
+bool ctl_history_may_lack_error(const struct ctl_history *h, const struct wire_job_row *job)
+{
+    uint64_t now_ms = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_MS;
+    uint64_t failed_ms =
+        cb_excess(now_ms, job->cause_ago_ms != 0 ? job->cause_ago_ms : job->age_ms);
+    return job->error.len == 0 && job->condition != CB_CONDITION_NONE &&
+           job->cause != CB_CAUSE_EXCEPTION &&
+           (h->has_failed || failed_ms < h->page.complete_since_ms);
+}
+
+static bool is_run_of(const struct wire_record *r, const char *schedule)
+{
+    const struct wire_step *put = wire_record_find(r, CB_STEP_PUT);
+    return put != NULL && cb_span_eq(put->text, cb_span_str(schedule));
+}
+
+struct run_search {
+    const uint64_t *id, *end;
+    bool *is_run;
+    const char *schedule;
+};
+
+static void mark_run(void *data, const struct wire_record *record)
+{
+    struct run_search *s = data;
+    for (; s->id < s->end && *s->id != record->id; s->id++) {
+        s->is_run++;
+    }
+    if (s->id < s->end) {
+        *s->is_run = is_run_of(record, s->schedule);
+    }
+}
+
+bool ctl_history_find_runs(struct ctl_history *h,
+                           const struct wire_job_row *jobs,
+                           size_t n,
+                           const char *schedule,
+                           bool *is_run,
+                           struct cb_buf *error)
+{
+    uint64_t *ids = ids_of(jobs, n);
+    struct run_search search = {ids, ids + n, memset(is_run, 0, n * sizeof(*is_run)), schedule};
+    bool ok = look_up(h, ids, n, mark_run, &search, error);
+    cb_free(ids);
+    return ok;
 }
 
 /* ---- finished jobs ---- */
@@ -262,7 +316,7 @@ static struct cb_span span_or_empty(const char *text)
 
 static void narrow(struct ctl_history_listing *l, struct cb_span group)
 {
-    require(&l->query, span_or_empty(l->schedule));
+    require(&l->query, span_or_empty(l->filter->schedule));
     require(&l->query, group);
     for (size_t i = 0; i < l->filter->n_fields; i++) {
         const struct ctl_filter_field *field = &l->filter->fields[i];
@@ -275,10 +329,8 @@ static void narrow(struct ctl_history_listing *l, struct cb_span group)
 static bool
 matches(const struct ctl_history_listing *l, struct cb_span group, const struct wire_record *r)
 {
-    const struct wire_step *put = wire_record_find(r, CB_STEP_PUT);
     if (r->position == 0 || (l->filter->group != NULL && !cb_span_eq(r->group, group)) ||
-        (l->schedule != NULL &&
-         (put == NULL || !cb_span_eq(put->text, cb_span_str(l->schedule))))) {
+        (l->filter->schedule != NULL && !is_run_of(r, l->filter->schedule))) {
         return false;
     }
     bool is_match = ctl_filter_matches(l->filter, r->body, CB_SPAN_NULL);
@@ -300,8 +352,7 @@ bool ctl_history_list(struct ctl_history *h,
     uint8_t name[CB_GROUP_NAME_MAX];
     struct cb_span group =
         filter->group != NULL ? cb_group_name(cb_span_str(filter->group), name) : CB_SPAN_NULL;
-    bool is_filtered =
-        filter->group != NULL || l->schedule != NULL || ctl_filter_needs_bodies(filter);
+    bool is_filtered = filter->group != NULL || ctl_filter_needs_bodies(filter);
     uint64_t limit = l->limit;
     bool ok;
     narrow(l, group);

@@ -27,7 +27,6 @@ ctl_history_find(struct ctl_history *h, uint64_t id, const struct wire_record **
 struct ctl_history_listing {
     struct wire_history_query query;
     const struct ctl_filter *filter; /* its text may also be in an error */
-    const char *schedule;            /* that put the jobs; NULL: any client or schedule */
     uint64_t limit;
     uint64_t until_ns; /* the listing stops early at this monotonic time; 0: never */
 };
@@ -43,5 +42,15 @@ const struct wire_history_page *ctl_history_page(const struct ctl_history *h);
 /* Gives each job its last error text, which is borrowed until the next call. Jobs stay without one
  * if no member answers. */
 void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, size_t n);
+/* After that call: returns whether a job has no text, but failed when the history was not
+ * complete. */
+bool ctl_history_may_lack_error(const struct ctl_history *h, const struct wire_job_row *job);
+/* Sets for each job whether that schedule has put it. */
+CB_MUST_USE bool ctl_history_find_runs(struct ctl_history *h,
+                                       const struct wire_job_row *jobs,
+                                       size_t n,
+                                       const char *schedule,
+                                       bool *is_run,
+                                       struct cb_buf *error);
 
 #endif

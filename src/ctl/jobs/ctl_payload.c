@@ -163,22 +163,41 @@ static struct label take_label(struct cb_span *rest, struct label outer)
                           outer.is_hidden || is_one_of(key, hidden_keys)};
 }
 
-static void append_argument(struct ctl_payload_text *out, struct label label, struct cb_span value)
+static void append_name(struct ctl_payload_text *out, struct label label)
 {
-    const struct cb_span parts[] = {cb_span(" ", out->len > 0),
-                                    label.parent,
-                                    cb_span(".", label.parent.len > 0),
-                                    label.name,
-                                    cb_span("=", label.name.len > 0),
-                                    cb_span(value.ptr, cb_min(value.len, VALUE_MAX)),
-                                    cb_span_str(value.len > VALUE_MAX ? "..." : "")};
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-        ctl_payload_append(out, parts[i]);
-    }
+    ctl_payload_append(out, label.parent);
+    ctl_payload_append(out, cb_span(".", label.parent.len > 0));
+    ctl_payload_append(out, label.name);
+    ctl_payload_append(out, cb_span("=", label.name.len > 0));
 }
 
-/* Appends each scalar of a value under the names of the two innermost properties. */
-static void append_php(struct ctl_payload_text *out, struct cb_span rest)
+/* Returns true to end the visits. */
+typedef bool (*argument_fn)(void *data, struct label label, struct cb_span value);
+
+static bool append_argument(void *text, struct label label, struct cb_span value)
+{
+    struct ctl_payload_text *out = text;
+    ctl_payload_append(out, cb_span(" ", out->len > 0));
+    append_name(out, label);
+    ctl_payload_append(out, cb_span(value.ptr, cb_min(value.len, VALUE_MAX)));
+    ctl_payload_append(out, cb_span_str(value.len > VALUE_MAX ? "..." : ""));
+    return out->len == sizeof(out->bytes);
+}
+
+static bool is_argument(void *wanted, struct label label, struct cb_span value)
+{
+    const struct cb_span *all = wanted;
+    struct ctl_payload_text name;
+    name.len = 0;
+    append_name(&name, label);
+    return all->len == name.len + value.len &&
+           cb_span_eq(cb_span(all->ptr, name.len), ctl_payload_span(&name)) &&
+           cb_span_eq(skip(*all, name.len), value);
+}
+
+/* Visits each scalar of a value under the names of the two innermost properties. Returns true if a
+ * visit did. */
+static bool visit_php(struct cb_span rest, argument_fn visit, void *data)
 {
     struct label open[DEPTH_MAX];
     size_t depth = 0;
@@ -193,10 +212,11 @@ static void append_php(struct ctl_payload_text *out, struct cb_span rest)
         int type = take_head(&rest, &value);
         if (type == 'a' || type == 'O') {
             open[depth++] = label;
-        } else if (value.len > 0 && !label.is_hidden) {
-            append_argument(out, label, value);
+        } else if (value.len > 0 && !label.is_hidden && visit(data, label, value)) {
+            return true;
         }
-    } while (depth > 0 && depth < DEPTH_MAX && rest.len > 0 && out->len < sizeof(out->bytes));
+    } while (depth > 0 && depth < DEPTH_MAX && rest.len > 0);
+    return false;
 }
 
 /* ---- the frameworks ---- */
@@ -232,6 +252,27 @@ static struct cb_span last_property(struct cb_span s, const char *name)
     return found;
 }
 
+/* Returns the serialized job or message, or nothing if there is none or it is encrypted. */
+static struct cb_span read_php(struct cb_span body, struct cb_buf *out)
+{
+    struct cb_span object = CB_SPAN_NULL;
+    body.len = cb_min(body.len, CTL_BODY_FAILURE_BYTES);
+    if (begins_with(body, "{\"body\":\"O:")) {
+        object = read_symfony(ctl_body_after(body, "Envelope\\\\0message\\\\\\\";"), out);
+    } else if (begins_with(body, "{\"uuid\":") || begins_with(body, "{\"displayName\":")) {
+        object = read_string(ctl_body_after(body, "\"command\":\""), out);
+    }
+    return begins_with(object, "O:") ? object : CB_SPAN_NULL;
+}
+
+bool ctl_payload_has_argument(struct cb_span body, struct cb_span argument)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    bool is_found = visit_php(read_php(body, &text), is_argument, &argument);
+    cb_buf_fini(&text);
+    return is_found;
+}
+
 struct ctl_payload_text ctl_payload_arguments(struct cb_span body)
 {
     struct ctl_payload_text out = {0};
@@ -240,18 +281,14 @@ struct ctl_payload_text ctl_payload_arguments(struct cb_span body)
     if (ctl_body_type(body).name[0] == '\0') {
         return out;
     }
-    if (begins_with(body, "{\"body\":\"O:")) {
-        struct cb_span message = ctl_body_after(body, "Envelope\\\\0message\\\\\\\";");
-        append_php(&out, read_symfony(message, &text));
-    } else if (begins_with(body, "{\"body\":")) {
-        ctl_payload_append(&out, read_string(ctl_body_after(body, ":\""), &text));
-    } else if (begins_with(body, "{\"uuid\":") || begins_with(body, "{\"displayName\":")) {
-        struct cb_span command = read_string(ctl_body_after(body, "\"command\":\""), &text);
-        append_php(&out, begins_with(command, "O:") ? command : CB_SPAN_NULL); /* or encrypted */
-    } else {
+    if (begins_with(body, "{\"class\":") || begins_with(body, "{\"job_class\":")) {
         struct cb_span arguments = ctl_body_after(body, "\"arguments\":[");
         ctl_payload_append(
             &out, read_array(arguments.len > 0 ? arguments : ctl_body_after(body, "\"args\":[")));
+    } else if (begins_with(body, "{\"body\":") && !begins_with(body, "{\"body\":\"O:")) {
+        ctl_payload_append(&out, read_string(ctl_body_after(body, ":\""), &text));
+    } else {
+        (void)visit_php(read_php(body, &text), append_argument, &out);
     }
     cb_buf_fini(&text);
     return out;

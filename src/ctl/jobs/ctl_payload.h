@@ -25,6 +25,8 @@ static inline struct cb_span ctl_payload_span(const struct ctl_payload_text *tex
 void ctl_payload_append(struct ctl_payload_text *text, struct cb_span bytes);
 /* Returns "order=77 user.id=5" for a PHP object, and the JSON of other arguments. */
 struct ctl_payload_text ctl_payload_arguments(struct cb_span body);
+/* Returns whether one of a PHP object's arguments is exactly "NAME=VALUE". */
+bool ctl_payload_has_argument(struct cb_span body, struct cb_span argument);
 /* Returns "CLASS: MESSAGE" of the last exception that Symfony has stamped on a message. */
 struct ctl_payload_text ctl_payload_error(struct cb_span body);
 

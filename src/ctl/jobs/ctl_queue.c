@@ -252,14 +252,21 @@ static bool visit_page(struct ctl_queue *q,
     if (ok && (q->adds_errors || filter->accepts != NULL) && q->backup == NULL) {
         ctl_history_add_errors(ctl_queue_history(q), page.jobs, page.n_jobs);
     }
+    bool is_run[WIRE_PAGE_ROWS_MAX];
+    ok = ok && (filter->schedule == NULL ||
+                ctl_history_find_runs(ctl_queue_history(q), page.jobs, page.n_jobs,
+                                      filter->schedule, is_run, q->error));
     uint32_t i = 0;
     for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
-        if (ctl_filter_matches(filter, job->body, job->error) &&
+        if ((filter->schedule == NULL || is_run[i]) &&
+            ctl_filter_matches(filter, job->body, job->error) &&
             (filter->accepts == NULL || filter->accepts(filter->data, job))) {
             job->body.len = cb_min(job->body.len, query->body_bytes);
             visit(data, job);
             --*limit;
+        } else if (q->adds_errors && filter->grep != NULL && q->history != NULL) {
+            q->unsearched += ctl_history_may_lack_error(q->history, job);
         }
     }
     ok = ok && (i == page.n_jobs || cut_page(q, sent, i, &page));

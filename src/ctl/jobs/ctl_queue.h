@@ -36,8 +36,10 @@ struct ctl_queue {
     struct pages *backup;        /* NULL: the leader answers */
     struct ctl_history *history; /* NULL until it is needed */
     bool adds_errors;            /* to the jobs of a listing */
-    uint64_t cluster;            /* nodes of another cluster refuse requests that carry this id */
-    uint64_t grep_until_ns;      /* ctl_queue_grep stops early at this monotonic time; 0: never */
+    uint64_t
+        unsearched;   /* failed jobs that a search has passed over, whose error text may be lost */
+    uint64_t cluster; /* nodes of another cluster refuse requests that carry this id */
+    uint64_t grep_until_ns; /* ctl_queue_grep stops early at this monotonic time; 0: never */
     struct cb_buf *error;
 };
 

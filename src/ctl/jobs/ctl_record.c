@@ -1,5 +1,6 @@
 #include "ctl/jobs/ctl_record.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <time.h>
 
@@ -38,6 +39,15 @@ const struct wire_step *ctl_record_end(const struct wire_record *r)
     return r->position != 0 ? &r->steps[i] : NULL;
 }
 
+struct cb_span ctl_record_error(const struct wire_record *r, uint64_t reserves)
+{
+    const struct wire_step *error = wire_record_find(r, CB_STEP_ERROR);
+    const struct wire_step *redrive = wire_record_find(r, CB_STEP_REDRIVEN);
+    bool is_current =
+        error != NULL && error->attempt == reserves && (redrive == NULL || redrive < error);
+    return is_current ? error->text : CB_SPAN_NULL;
+}
+
 /* ---- text ---- */
 
 void ctl_record_print_time(struct cb_buf *out, uint64_t ms)
@@ -72,6 +82,12 @@ bool ctl_record_print_type(struct cb_buf *out, struct cb_span body)
 void ctl_record_print_error(struct cb_buf *out, struct cb_span text, size_t width)
 {
     struct cb_span line = ctl_record_error_line(text);
+    /* The namespaces of a PHP class would take most of the width. */
+    for (size_t i = 0; i + 1 < line.len && (isalnum(line.ptr[i]) || line.ptr[i] == '\\');) {
+        bool is_separator = line.ptr[i++] == '\\';
+        line = is_separator ? cb_span(line.ptr + i, line.len - i) : line;
+        i = is_separator ? 0 : i;
+    }
     cb_buf_append_str(out, line.len == 0                             ? "-"
                            : ctl_text_escape_prose(out, line, width) ? ""
                                                                      : "...");
@@ -134,14 +150,14 @@ static json_t *step_json(const struct wire_step *s)
 
 void ctl_record_json_steps(json_t *object, const struct wire_record *r)
 {
-    const struct wire_step *error = wire_record_find(r, CB_STEP_ERROR);
+    struct cb_span error =
+        ctl_record_error(r, (uint64_t)json_integer_value(json_object_get(object, "reserves")));
     json_t *steps = json_array();
     for (uint32_t i = 0; i < r->n_steps; i++) {
         CB_ASSERT(json_array_append_new(steps, step_json(&r->steps[i])) == 0);
     }
-    if (error != NULL || json_object_get(object, "error") == NULL) { /* it may be from the body */
-        ctl_json_set(object, "error",
-                     ctl_json_any_text(error != NULL ? error->text : CB_SPAN_NULL));
+    if (error.len > 0 || json_object_get(object, "error") == NULL) { /* it may be from the body */
+        ctl_json_set(object, "error", ctl_json_any_text(error));
     }
     ctl_json_set(object, "timeline", steps);
     ctl_json_set_number(object, "steps_dropped", r->steps_dropped);

@@ -13,6 +13,8 @@
 
 /* Returns the step that ended the job, or NULL while it exists. */
 const struct wire_step *ctl_record_end(const struct wire_record *r);
+/* Returns the error text of the job's last attempt, whose number is `reserves`; it may be empty. */
+struct cb_span ctl_record_error(const struct wire_record *r, uint64_t reserves);
 /* Returns a step's description for people. */
 const char *ctl_record_step_text(const struct wire_step *step);
 /* Appends a Unix time in the local zone, to the second. */
@@ -26,7 +28,7 @@ void ctl_record_print_error(struct cb_buf *out, struct cb_span text, size_t widt
 /* Appends a line for each step, and the complete error texts. */
 void ctl_record_print_steps(struct cb_buf *out, const struct wire_record *r);
 
-/* Sets "timeline", "steps_dropped" and "error". */
+/* Sets "timeline", "steps_dropped" and "error" of a job that has "reserves". */
 void ctl_record_json_steps(json_t *object, const struct wire_record *r);
 /* Returns a finished job with at most `body_bytes` of its body. */
 json_t *ctl_record_json(const struct wire_record *r, size_t body_bytes);

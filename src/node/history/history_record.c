@@ -17,7 +17,12 @@ static void cut_old_errors(struct wire_record *f)
     for (uint32_t i = f->n_steps, errors = 0; i-- > 0;) {
         struct wire_step *s = &f->steps[i];
         if (s->kind == CB_STEP_ERROR && ++errors > WHOLE_ERRORS) {
-            s->text.len = cb_min(s->text.len, CUT_ERROR_BYTES);
+            size_t len = cb_min(s->text.len, CUT_ERROR_BYTES);
+            while (len > 0 && len < s->text.len &&
+                   (s->text.ptr[len] & 0xc0) == 0x80) { /* within a UTF-8 character */
+                len--;
+            }
+            s->text.len = len;
         }
     }
 }
@@ -106,7 +111,9 @@ void history_record_strip(struct history_record *r)
     struct wire_record *f = &r->fields;
     uint32_t n = 0;
     for (uint32_t i = 0; i < f->n_steps && f->position == 0; i++) {
-        if (f->steps[i].kind == CB_STEP_ERROR) {
+        /* A redrive tells the errors before it from those of later attempts with the same
+         * number. */
+        if (f->steps[i].kind == CB_STEP_ERROR || (f->steps[i].kind == CB_STEP_REDRIVEN && n > 0)) {
             f->steps[n++] = f->steps[i];
         }
     }

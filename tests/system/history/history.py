@@ -77,7 +77,7 @@ def a_job_is_explained(options):
         equal([job["error"] for job in listed], [HOSTILE.decode(errors="replace")], "the failed job's error")
         for words in ["show", failed, c.via_proxy], ["jobs", "--failed", c.via_nodes]:
             text = c.tool.text(*words)
-            check("App\\Mail: \\x1b[2Jcafé \\xff" in text and "\x1b" not in text, f"the error in {text!r}")
+            check("Mail: \\x1b[2Jcafé \\xff" in text and "\x1b" not in text, f"the error in {text!r}")
         c.tool("redrive", "dead", "--grep", "at line 7", c.via_nodes)
         c.tool("delete", failed, c.via_proxy)
         done = show(c, failed)
@@ -121,6 +121,24 @@ def errors_never_fail_a_worker(options):
         equal(c.counter("n1", "history_foreign_errors"), 1, "ignored errors")
         worker.delete(job)
         equal(ids(c), [], "finished jobs without keep")
+
+
+def an_error_belongs_to_its_attempt(options):
+    with Cluster(options, "attempts", nodes=1) as c, c.client() as worker:
+        tool = c.tool.using(c.via_proxy)
+        tool("tubes", "--namespace", "any", "--timeout", "30s")  # waits for feature level 7
+        job = worker.put(b"x")
+        worker.use("coolbeans.errors")
+        worker.reserve_job(job)
+        worker.put(b"error %d first cause" % job)
+        worker.bury(job)
+        until("the text", 30, lambda: tool.json("jobs", "--failed", "--grep", "first cause")["jobs"])
+        tool("redrive", "default")
+        worker.bury(worker.reserve_job(job)[0])
+        equal([found.get("error") for found in tool.json("jobs", "--failed")["jobs"]], [None], "the second failure's text")
+        equal(tool("jobs", "--failed", "--grep", "first cause").stderr, "", "the notes of a complete search")
+        shutil.rmtree(c.data["n1"] / "history")
+        until("a note", 30, lambda: tool("put", "other", "x") and tool("jobs", "--failed", "--grep", "first cause").stderr)
 
 
 def it_survives_failures(options):
@@ -219,7 +237,7 @@ def check_only_new_records(c, lost):
     c.wait_caught_up()
     check_replies()
     equal({job["body"] for job in finished(c)["jobs"]} - {""}, {"new"}, "the bodies of the finished jobs")
-    equal(show(c, new[0])["end"], "deleted-by-other", "the end of the first new job")
+    equal(show(c, new[0])["end"], "deleted", "the end of the first new job")
     return new
 
 
@@ -252,6 +270,7 @@ def an_older_cluster_drops_errors(options):
 
 
 if __name__ == "__main__":
-    testing.main([a_job_is_explained, errors_never_fail_a_worker, it_survives_failures, a_broken_file_disturbs_nobody,
+    testing.main([an_error_belongs_to_its_attempt, a_job_is_explained,
+                  errors_never_fail_a_worker, it_survives_failures, a_broken_file_disturbs_nobody,
                   a_reset_cluster_shows_no_lost_job, a_recovered_cluster_shows_no_lost_job,
                   an_older_cluster_drops_errors])

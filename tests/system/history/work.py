@@ -46,7 +46,7 @@ def count(client, state):
 
 
 def it_deletes_retries_and_buries(options):
-    script = 'cat >job-$COOLBEANS_JOB_TUBE-$COOLBEANS_JOB_ID; echo noise >&2; echo "try $COOLBEANS_JOB_ATTEMPT" >&2'
+    script = 'cat >job-$COOLBEANS_JOB_TUBE-$COOLBEANS_JOB_ID; echo "Error $COOLBEANS_JOB_ATTEMPT" >&2; echo noise >&2'
     with Cluster(options, "work", nodes=1) as c, c.client() as client:
         keep(c, "unused", "keep=1s")
         client.use("t")
@@ -57,13 +57,13 @@ def it_deletes_retries_and_buries(options):
                 until("a buried job", 30, lambda: client.stats_job(bad)["buries"] == round_)
                 equal(client.stats_job(bad)["reserves"], reserves, "attempts")
                 equal(c.tool.json("show", bad, c.via_proxy)["error"],
-                      f"exit status 3: try {reserves}\nnoise\ntry {reserves}", "the error text")
+                      f"exit status 3: Error {reserves}\nError {reserves}\nnoise", "the error text")
                 client.kick(1)
         equal((c.dir / f"job-t-{good}").read_bytes(), body, "the command's input")
         equal(client.stats_tube("t")["cmd-delete"], 1, "deleted jobs")
-        client.put(b"x")
+        untouched = client.put(b"x", pri=0)
         c.tool("work", "t", "--proxy", c.listen, "--", c.dir / "missing", code=1)
-        check(count(client, "ready") > 0, "a missing command has buried the jobs")
+        equal(client.stats_job(untouched)["reserves"], 0, "the tries that a missing command has used")
 
 
 def it_keeps_its_job_through_restarts(options):
@@ -105,5 +105,24 @@ def it_leaves_no_process(options):
         until("a ready job", 30, lambda: count(client, "ready") == 1)
 
 
+def it_survives_its_surroundings(options):
+    with Cluster(options, "surroundings", nodes=1) as c, c.client() as client:
+        client.use("t")
+        job = client.put(b"x", ttr=2)
+        with working(c, "yes >&2", "--timeout", "3s", "--tries", 1):  # nobody reads its standard error
+            until("a buried job", 30, lambda: count(client, "buried") == 1)
+        equal(client.stats_job(job)["timeouts"], 0, "timeouts while the log was full")
+        client.kick(1)
+        with working(c, "sleep 600 & echo $! >>started; exit 1", "--tries", 1):
+            wait_until_gone(starts(c, 1))
+        until("a buried job", 30, lambda: count(client, "buried") == 1)
+        client.kick(1)
+        (c.dir / "program").write_text("trap 'sleep 0.2; touch clean; exit' TERM; while :; do sleep 0.05; done")
+        with working(c, "sh program; true", "--timeout", "1s", "--tries", 1):
+            until("a buried job", 30, lambda: client.stats_job(job)["buries"] == 3)
+        check((c.dir / "clean").exists(), "a wrapped program had no time to clean up")
+
+
 if __name__ == "__main__":
-    testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_leaves_no_process])
+    testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_leaves_no_process,
+                  it_survives_its_surroundings])

@@ -2,34 +2,31 @@
 whether it ran, what a schedule did, and whose jobs fail. Errors and arguments stay text."""
 
 import json
-import os
-import subprocess
 
 from browser import Browser
-from cbtest import ROOT, testing
-from cbtest.cluster import Cluster
+from cbtest import testing
+from cbtest.laravel import application
 from cbtest.testing import equal
 from cbtest.tool import Tool
 from page import agree, check_fits
 from selenium.webdriver.common.keys import Keys
 
 MARKUP = "<img src=x>"
-ERRORS = {"order-2": f"SmtpError: no mailbox for order 2 {MARKUP}\n#0 send()\x1b[2J",
-          "order-3": f"SmtpError: no mailbox for order 3 {MARKUP}",
-          "order-4": "Timeout\u202e"}
+ERRORS = {"order-2": f"SmtpError: no mailbox bob@a.org for order 2 {MARKUP}\n#0 send()\x1b[2J",
+          "order-3": f"SmtpError: no mailbox eve@b.org for order 3 {MARKUP}",
+          "order-4": "SmtpError: no mailbox eve@b.org for order 503 " + MARKUP + "\u202e"}
 ORDERS = {"acme": ["order-77", "order-2", "order-3"], "globex": ["order-4", "order-5"]}
 
 
-def dispatch_and_work(cluster, tool):
+def dispatch_and_work(app, tool):
     """Returns the jobs' ids by their text."""
-    tool("policy", "set", "emails", "keep=1h", "group=json:tenant", "max-attempts=1", "dead-letter=dead")
-    for tenant, texts in ORDERS.items():
-        subprocess.run(["php", ROOT / "docs/examples/laravel.php", "put", *texts], check=True,
-                       env={**os.environ, "QUEUE": cluster.listen, "TENANT": tenant})
-    tool("schedule", "set", "nightly", "--cron", "@daily", "--paused", "--tube", "emails", feed=b'{"tenant":"report"}')
+    tool("policy", "set", "emails", "keep=1h", "group=json:group", "max-attempts=1", "dead-letter=dead")
+    app.connection["queue"] = "emails"
+    app.push(*(f"new Task('{text}', messageGroup: '{tenant}')" for tenant, texts in ORDERS.items() for text in texts))
+    tool("schedule", "set", "nightly", "--cron", "@daily", "--paused", "--tube", "emails", feed=b'{"group":"report"}')
     tool("schedule", "run", "nightly")
     ids = {}
-    with cluster.client() as worker:
+    with app.c.client() as worker:
         worker.watch_only(["emails"])
         worker.use("coolbeans.errors")
         for _ in range(6):
@@ -49,19 +46,19 @@ def rows(page, name):
     return [int(text) for text in page.texts(f"#{name}job-rows button")]
 
 
-def why_it_failed(page, ids):
+def why_it_failed(page, ids, _tool):
     page.find("#job-id").send_keys(str(ids["order-2"]), Keys.ENTER)
     page.sees("#job-error", f"order 2 {MARKUP}\n#0 send()\\u{{1b}}[2J")
-    page.sees("#job-arguments", "text=order-2")
+    page.sees("#job-arguments", "name=order-2")
     equal([text.split(",")[0] for text in page.texts("#job-steps span")],
           ["put", "reserved", "error", "released", "dead-lettered to dead"], "the timeline")
     page.press(Keys.ESCAPE)
 
 
-def whether_it_ran(page, ids):
+def whether_it_ran(page, ids, _tool):
     page.find('#tabs [data-view="finished"]').click()
     page.sees("#finished-job-rows", "order-5")
-    page.find("#finished-grep").send_keys("text=order-77", Keys.ENTER)
+    page.find("#finished-grep").send_keys("name=order-77", Keys.ENTER)
     testing.until("one match", 60, lambda: rows(page, "finished-") == [ids["order-77"]])
     page.sees("#finished-job-rows small", "deleted by its worker")
     page.find("#finished-job-rows button").click()
@@ -70,7 +67,7 @@ def whether_it_ran(page, ids):
     page.press(Keys.ESCAPE)
 
 
-def what_the_schedule_did(page, ids):
+def what_the_schedule_did(page, ids, tool):
     page.find("#tabs a").click()
     page.find('#schedule-rows [data-text="name"]').click()
     page.sees("#finished-job-rows", "report")
@@ -78,13 +75,19 @@ def what_the_schedule_did(page, ids):
     page.find("#finished-job-rows button").click()
     page.sees("#job-steps", "nightly")
     page.press(Keys.ESCAPE)
+    tool("bury", failed := int(tool.text("schedule", "run", "nightly")))
+    testing.until("its record", 30, lambda: tool.json("jobs", "--failed", "--schedule", "nightly")["jobs"])
+    page.find("#finished-refresh").click()
+    page.find("#unfinished a").click()
+    testing.until("the failed run", 60, lambda: rows(page, "failure-") == [failed])
+    tool("delete", failed)
 
 
-def whose_jobs_fail(page, ids):
+def whose_jobs_fail(page, ids, _tool):
     page.find('#tabs [data-view="failed"]').click()
     page.sees("#kind-rows", MARKUP)
     equal(page.texts("#kind-rows .failed"), ["2", "1"], "the jobs of each error")
-    page.sees("#failure-job-rows .error", "Timeout\\u{202e}")
+    page.sees("#failure-job-rows .error", "\\u{202e}")
     page.find("#kinds-by").send_keys(Keys.DOWN)
     page.sees("#kind-rows a", "acme")
     equal(page.texts("#kind-rows a"), ["acme", "globex"], "the tenants of the dead letters")
@@ -101,7 +104,7 @@ def redriving_a_kind(page, ids, tool):
     page.find("#kind-rows button").click()
     agree(page, "Redrive 2 jobs", "Redrove 2 jobs")
     equal([job["id"] for job in tool.json("jobs", "--failed")["jobs"]], [ids["order-4"]], "the other error's job")
-    tool("put", "emails", feed=b'{"tenant":"other"}')
+    tool("put", "emails", feed=b'{"group":"other"}')
     page.value("location.hash = 'emails'")
     page.sees("#group-rows tr:first-child a", "acme")
     page.find("#group-rows a").click()
@@ -112,12 +115,20 @@ def redriving_a_kind(page, ids, tool):
     equal(len(tool.json("jobs", "emails")["jobs"]), 1, "the other group's jobs")
 
 
+def a_later_success_has_no_error(cluster, ids, tool):
+    tool("redrive", "dead", "--where", "name=order-4")
+    with cluster.client() as worker:
+        worker.delete(worker.reserve_job(ids["order-4"])[0])
+    [job] = testing.until("its end", 30, lambda: tool.json("jobs", "--finished", "--grep", "503 <")["jobs"])
+    equal((job["id"], job["error"]), (ids["order-4"], None), "the job and its error")
+
+
 def questions(options):
-    with Cluster(options, "questions") as cluster:
-        tool = Tool(options, "--proxy", cluster.listen)
+    with application(options, nodes=3) as app:
+        cluster, tool = app.c, Tool(options, "--proxy", app.c.listen)
         with tool.dashboard() as url, Browser() as page:
             page.get(url)
-            ids = dispatch_and_work(cluster, tool)
+            ids = dispatch_and_work(app, tool)
             page.find('#tabs [data-view="finished"]').click()  # so that it has chosen a member
             page.sees("#finished-note", "complete")
             page.find("#tabs a").click()
@@ -126,10 +137,11 @@ def questions(options):
             page.get_log("browser")  # discards the failures of the failover
             for ask in why_it_failed, whether_it_ran, what_the_schedule_did, whose_jobs_fail:
                 testing.say(ask.__name__)
-                ask(page, ids)
+                ask(page, ids, tool)
                 equal(page.value("document.images.length"), 0, "images from an error text")
             redriving_a_kind(page, ids, tool)
             equal(page.get_log("browser"), [], "the browser's console")
+        a_later_success_has_no_error(cluster, ids, tool)
 
 
 if __name__ == "__main__":

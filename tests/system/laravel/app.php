@@ -49,6 +49,10 @@ class Task implements ShouldQueue
     public function handle(): void
     {
         $this->next && dispatch($this->next);
+        if ($this->name === 'greedy') {
+            ini_set('memory_limit', '64M');
+            for ($all = []; true; $all[] = str_repeat('x', 4000));
+        }
         work($this->name);
     }
 

@@ -23,6 +23,9 @@ def each_attempt_has_its_text(options):
                              Queue::pop()->fail(new Error('b'));
                              echo Queue::push(new Task('c'))"""))
         equal(app.client.stats_job(job)["tube"], "jobs", "the tube of a put that follows a text")
+        job = int(app.php("echo Queue::pushOn('large', new Task('greedy'))"))
+        app.artisan("queue:work", "--once", "--queue=large", fails=True)
+        wait_for_texts(app, job, "    Fatal error: Allowed memory size", 1)
 
 
 def a_worker_needs_no_put(options):

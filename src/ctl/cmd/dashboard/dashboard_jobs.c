@@ -32,17 +32,56 @@ static uint64_t hash_next(uint64_t hash, struct cb_span text)
     return cb_hash_seeded(text.ptr, text.len, cb_hash_u64(hash + 1));
 }
 
-/* Words with digits are left out, because they are mostly ids, times and addresses. */
+/* Returns true for what looks like an id, a time or an address, but not for a name such as
+ * S3Error. */
+static bool varies(struct cb_span word)
+{
+    unsigned digits = 0;
+    for (size_t i = 0; i < word.len; i++) {
+        bool is_digit = isdigit(word.ptr[i]) != 0;
+        digits += is_digit;
+        if (word.ptr[i] == '@' || digits == 3 ||
+            (is_digit && (i == 0 || !isalnum(word.ptr[i - 1])))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_status(struct cb_span before, struct cb_span word)
+{
+    bool is_http = word.len == 3 && (word.ptr[0] == '4' || word.ptr[0] == '5') &&
+                   isdigit(word.ptr[1]) && isdigit(word.ptr[2]);
+    return is_http || cb_span_eq(before, cb_span_str("status")) ||
+           cb_span_eq(before, cb_span_str("code")) || cb_span_eq(before, cb_span_str("signal"));
+}
+
+static bool is_in_word(struct cb_span line, size_t at)
+{
+    bool joins = at + 1 < line.len && isalnum(line.ptr[at + 1]) &&
+                 memchr("-._+@", line.ptr[at], strlen("-._+@")) != NULL;
+    return joins || (at < line.len && isalnum(line.ptr[at]));
+}
+
 static uint64_t hash_error(uint64_t hash, struct cb_span line)
 {
+    struct cb_span before = CB_SPAN_NULL;
     for (size_t start = 0, end = 0; start < line.len; start = ++end) {
-        bool has_digit = false;
-        for (; end < line.len && line.ptr[end] != ' '; end++) {
-            has_digit |= isdigit(line.ptr[end]) != 0;
+        while (is_in_word(line, end)) {
+            end++;
         }
-        hash = hash_next(hash, cb_span(line.ptr + start, has_digit ? 0 : end - start));
+        struct cb_span word = cb_span(line.ptr + start, end - start);
+        hash = hash_next(
+            hash, cb_span(word.ptr, varies(word) && !is_status(before, word) ? 0 : word.len));
+        hash = end < line.len ? hash + line.ptr[end] : hash;
+        before = word;
     }
     return hash;
+}
+
+static bool may_lack_error(const struct dashboard_args *a, const struct wire_job_row *job)
+{
+    return ctl_history_may_lack_error(ctl_queue_history(a->overview->queue), job);
 }
 
 struct kinds {
@@ -58,7 +97,8 @@ static struct kinds kinds_of(const struct dashboard_args *a, const struct wire_j
     struct cb_span tube = job->tube.len > 0 ? job->tube : cb_span_str(a->tube);
     uint64_t of_type = hash_next(hash_next(0, tube), cb_span_str(type.name));
     uint64_t by_error =
-        line.len > 0 ? hash_error(of_type, line) : cb_hash_u64(of_type + job->cause);
+        line.len > 0 ? hash_error(of_type, line)
+                     : cb_hash_u64(of_type + 2 * (uint64_t)job->cause + may_lack_error(a, job));
     uint64_t by_group = hash_next(hash_next(1, tube), job->group);
     return (struct kinds){by_error >> 12 | 1, by_group >> 12 | 1};
 }
@@ -73,8 +113,11 @@ static bool has_kind(const void *data, const struct wire_job_row *job)
 
 struct ctl_filter dashboard_filter(const struct dashboard_args *a)
 {
-    return (struct ctl_filter){
-        .grep = a->grep, .group = a->group, .accepts = a->kind != 0 ? has_kind : NULL, .data = a};
+    return (struct ctl_filter){.grep = a->grep,
+                               .group = a->group,
+                               .schedule = a->schedule,
+                               .accepts = a->kind != 0 ? has_kind : NULL,
+                               .data = a};
 }
 
 /* ---- lists ---- */
@@ -110,11 +153,12 @@ static void add_failure(void *data, const struct wire_job_row *job)
     struct cb_span line = ctl_record_error_line(ctl_failure_error(job, &stamped));
     line = ctl_text_whole_characters(cb_span(line.ptr, cb_min(line.len, PREVIEW_BYTES)), line.len);
     json_array_append_new(
-        l->jobs, json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b}", "by_error",
-                           (json_int_t)kinds.by_error, "by_group", (json_int_t)kinds.by_group,
-                           "tube", ctl_json_any_text(job->tube), "type", type.name, "error",
-                           ctl_json_any_text(line), "cause", ctl_failure_of(job).cause, "group",
-                           ctl_json_any_text(job->group), "can_redrive", ctl_redrive_applies(job)));
+        l->jobs,
+        json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b,s:b}", "by_error", (json_int_t)kinds.by_error,
+                  "by_group", (json_int_t)kinds.by_group, "tube", ctl_json_any_text(job->tube),
+                  "type", type.name, "error", ctl_json_any_text(line), "cause",
+                  ctl_failure_of(job).cause, "group", ctl_json_any_text(job->group), "can_redrive",
+                  ctl_redrive_applies(job), "may_lack_error", may_lack_error(l->args, job)));
 }
 
 static json_t *list_jobs(struct ctl_queue *q,
@@ -171,7 +215,6 @@ json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args 
     const struct ctl_filter filter = dashboard_filter(a);
     struct ctl_history_listing l = {.query.from = a->from,
                                     .filter = &filter,
-                                    .schedule = a->schedule,
                                     .limit = JOBS_SHOWN,
                                     .until_ns = search_end_ns(a)};
     json_t *jobs = json_array();

@@ -52,7 +52,7 @@ static struct selection *begin(const struct dashboard_args *a)
      * number fits in a double. */
     s->number = cb_random() >> 12 | 1;
     s->used = ++requests;
-    s->is_filtered = a->grep != NULL || a->group != NULL || a->kind != 0;
+    s->is_filtered = a->grep != NULL || a->group != NULL || a->schedule != NULL || a->kind != 0;
     memcpy(s->user, a->call->user, sizeof(s->user));
     return s;
 }

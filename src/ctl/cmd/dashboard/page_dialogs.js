@@ -57,10 +57,10 @@ export async function runBatches(name, { list, count: total }, title, verb) {
 }
 
 // Counts the jobs that `which` selects, and redrives them if the user agrees. Returns the outcome.
-export async function redriveJobs(which, description) {
+export async function redriveJobs(which, description, example = "") {
   const counted = await api("GET", "redrive-count", which);
   const what = `${count(counted.count, "job")} ${description}`;
-  const effect = "Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.";
+  const effect = `${example && `${example}\n\n`}Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.`;
   if (!counted.count) return counted.of_symfony ? SYMFONY_ADVICE : "There is no such buried or dead-lettered job.";
   if (await agrees("Redrive", what, counted.of_symfony ? `${effect} ${SYMFONY_ADVICE}` : effect)) {
     return runBatches("redrive", counted, `Redriving ${what}`, "Redrove");

@@ -48,13 +48,14 @@ const factsOfFinished = (job) => [
 function drawFacts(job) {
   const isFinished = job.state === "finished";
   const [short, long] = isFinished ? factsOfFinished(job) : factsOfWaiting(job);
+  const uuid = job.text.match(/^\{"uuid":"([\w-]{1,64})"/)?.[1]; // by which Laravel's commands know the job
   const tab = isFinished ? "finished" : "";
   const links = {
     Tube: linkTo(job.tube, { view: tab }),
     Group: job.group && linkTo(job.tube, { view: tab, group: job.group }),
     "Group blocked by job": linkTo(job.tube, { job: job.group_status?.blocker?.id }),
   };
-  const facts = Object.entries(short).concat(Object.entries({ Tube: job.tube, ...long }).filter(([, value]) => value));
+  const facts = Object.entries(short).concat(Object.entries({ Tube: job.tube, ...long, UUID: uuid }).filter(([, value]) => value));
   drawRows($("job-facts"), "fact", facts, ([label]) => label, (row, [label, value]) => {
     fill(row, { label, value });
     row.classList.toggle("long", !(label in short));

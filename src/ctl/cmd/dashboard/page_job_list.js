@@ -7,7 +7,7 @@ import { linkTo, onControl, selectors } from "./page_links.js";
 import { api, view } from "./page_state.js";
 import { visible } from "./page_text.js";
 
-const JOBS_SHOWN = 25;
+export const JOBS_SHOWN = 25;
 
 // The server searches for a short time in each request, so that it can serve other pages meanwhile.
 export async function findJobs(name, query, most, isWanted) {
@@ -65,7 +65,7 @@ export class JobList {
 
   load(selection) {
     const query = { ...selectors(), kind: view.kind || 0, ...selection, tube: view.tube, from: this.#pages.at(-1) };
-    if (!this.isStill && !view.grep && !view.kind) return api("GET", this.request, query);
+    if (!this.isStill && !view.grep && !view.kind && !view.schedule) return api("GET", this.request, query);
     const isWanted = () => view.found === found;
     const found = (view.found ??= findJobs(this.request, query, JOBS_SHOWN, isWanted).catch((error) => {
       view.found = null;
@@ -79,7 +79,7 @@ export class JobList {
     drawRows(this.#part("job-rows"), `${this.prefix}job-row`, jobs, (job) => job.id, (row, job) => {
       this.drawRow(row, job);
       row.querySelector(".group").href = linkTo(job.tube ?? view.tube, { view: view.name, group: job.group });
-      row.title = job.type ?? "";
+      row.title = `${job.type ?? ""} ${visible(job.arguments)}`.trim();
       row.className = job.failure?.condition ?? job.state;
       row.onclick = (event) => {
         if (!event.target.matches("a")) action(() => openJob(job.id))();

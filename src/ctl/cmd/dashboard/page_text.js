@@ -11,13 +11,16 @@ export const visible = (text) =>
 
 export const shortType = (job) => job.type?.split("\\").at(-1) ?? "";
 
+// Returns the first line, without the namespaces of a PHP class.
+export const errorLine = (text) => visible(text?.trim().split("\n", 1)[0].replace(/^(\w+\\)+/, ""));
+
 // Returns the texts that tell a job from the others in a list.
 export const describeJob = (job) => ({
   id: job.id,
   type: shortType(job),
   text: job.type ? visible(job.arguments) : job.text,
   group: visible(job.group),
-  error: visible(job.error?.trim().split("\n", 1)[0]),
+  error: errorLine(job.error),
 });
 
 export const endOf = (job) => job.timeline.findLast(({ step }) => step === job.end).description;

@@ -5,14 +5,16 @@ import { $, drawRows, fill, setText } from "./page_draw.js";
 import { findJobs } from "./page_job_list.js";
 import { linkTo, onControl } from "./page_links.js";
 import { refresh, view } from "./page_state.js";
-import { CAUSES, number, shortType, visible } from "./page_text.js";
+import { CAUSES, errorLine, number, shortType, visible } from "./page_text.js";
 
 const JOBS_COUNTED = 10000;
-const KINDS_SHOWN = 10;
+const KINDS_SHOWN = 5;
+const KINDS_MAX = 200; // after "Show more"
 const REST_MIN_MS = 3000;
 const REST_FACTOR = 20; // counting reads every body, so it rests this many times as long as it took
 
 let countedTube = null;
+let shown = KINDS_SHOWN;
 let counted = null; // {page, error, changes, restsUntil}
 
 // It runs beside the other views, which must not wait for it.
@@ -41,7 +43,8 @@ function kindsOf(jobs, key) {
 
 function drawKind(row, kind) {
   const tube = kind.tube ?? view.tube;
-  const cause = kind.error ? `${visible(kind.error)}${kind.varies ? " (and similar)" : ""}` : CAUSES[kind.cause] ?? "";
+  const withoutText = `${CAUSES[kind.cause] ?? "failed"}${kind.may_lack_error ? "; the history is incomplete, so any error text is lost" : ""}`;
+  const cause = kind.error ? `${errorLine(kind.error)}${kind.varies ? " (and similar)" : ""}` : withoutText;
   const isByGroup = $("kinds-by").value === "by_group";
   const name = isByGroup ? visible(kind.group) || "No group" : shortType(kind) || cause;
   const error = !isByGroup && kind.type ? cause : "";
@@ -53,7 +56,7 @@ function drawKind(row, kind) {
   row.onclick = (event) => event.target.matches("a, button") || (location.hash = link);
   Object.assign(row.querySelector("button"), {
     disabled: !kind.can_redrive,
-    onclick: action(() => redriveJobs({ tube, kind: kind.kind }, `of ${tube}: ${[name, error].filter(Boolean).join(", ")}`)),
+    onclick: action(() => redriveJobs({ tube, kind: kind.kind }, `of ${tube}`, [name, error].filter(Boolean).join(", "))),
   });
 }
 
@@ -62,16 +65,21 @@ function draw() {
   const kinds = kindsOf(jobs, $("kinds-by").value);
   $("kinds").hidden = !jobs.length && !counted?.error;
   setText($("kinds-column"), $("kinds-by").value === "by_group" ? "Group" : "Type and error");
-  drawRows($("kind-rows"), "kind-row", kinds.slice(0, KINDS_SHOWN), (kind) => kind.kind, drawKind);
+  drawRows($("kind-rows"), "kind-row", kinds.slice(0, shown), (kind) => kind.kind, drawKind);
+  $("kinds-more").hidden = kinds.length <= shown || shown === KINDS_MAX;
   const notes = [
     counted?.error?.message,
-    kinds.length > KINDS_SHOWN && `These are the largest ${KINDS_SHOWN} of ${number(kinds.length)}.`,
+    kinds.length > shown && `These are the largest ${shown} of ${number(kinds.length)}.`,
     next && `The newest ${number(jobs.length)} failed jobs are counted; Redrive also takes the older ones.`,
   ];
   setText($("kinds-note"), notes.filter(Boolean).join(" "));
 }
 
 $("kinds-by").onchange = onControl;
+$("kinds-more").onclick = () => {
+  shown = KINDS_MAX;
+  draw();
+};
 
 export default {
   id: "kinds",

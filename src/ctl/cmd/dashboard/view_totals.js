@@ -25,6 +25,7 @@ export default {
     drawRows($("totals"), "total", CARDS, (card) => card.key, (row, { key, label, tab, format = number }) => {
       fill(row, { label, value: format(total[key]) });
       row.className = key;
+      row.title = format === perMinute ? "The average of the last 5 to 10 minutes" : "";
       if (tab) row.querySelector("a").href = linkTo("", { view: tab });
       drawGraph(row, pointsOf(past.history?.total[key], (sample) => sample.total[key]), format);
     });

@@ -7,6 +7,8 @@ import { JobList } from "./page_job_list.js";
 import { api, view } from "./page_state.js";
 import { count, describeActivity, describeJob, number, time, visible } from "./page_text.js";
 
+const POLL_MS = 5000; // a worker that polls may sleep for some seconds
+
 let chosen = null; // its numbers, while it exists
 
 const list = new JobList("", drawJobRow, { onSearch: () => drawChosen(chosen) });
@@ -50,6 +52,7 @@ function whyJobsWait(tube, policy) {
   if (!tube.watching && !tube.due) return "they have failed";
   // A worker with several tubes may watch only one at a time.
   if (!tube.watching && !tube.activity?.runs) return "no worker watches the tube";
+  if (tube.activity?.runs && tube.oldest_ready_ms < POLL_MS) return "";
   return tube.waiting ? "" : "no worker is waiting for a job";
 }
 
@@ -154,7 +157,7 @@ export default {
   },
   async load(overview) {
     if (!overview.chosen) return [{}, null];
-    return Promise.all([api("GET", "policy", { tube: view.tube }), list.load({ state: $("state").value, order: $("order").value, kind: 0 })]);
+    return Promise.all([api("GET", "policy", { tube: view.tube }), list.load({ state: $("state").value, order: $("order").value, kind: 0, schedule: "" })]);
   },
   draw(overview, [policy, page]) {
     drawChosen(overview.chosen);

@@ -194,8 +194,15 @@ static void append_body(struct listing *l, const struct wire_job_row *job)
     const struct ctl_body_type type = ctl_body_type(job->body);
     size_t width = l->body_width;
     if (width != SIZE_MAX && type.name[0] != '\0') {
+        const struct ctl_payload_text arguments = ctl_payload_arguments(job->body);
         cb_buf_printf(&l->table.rows, "%s ", type.name);
         width = cb_excess(width, strlen(type.name) + 1);
+        if (arguments.len > 0) {
+            bool is_complete =
+                ctl_text_escape_prose(&l->table.rows, ctl_payload_span(&arguments), width);
+            cb_buf_append_str(&l->table.rows, is_complete ? "" : "...");
+            return;
+        }
     }
     ctl_text_preview(&l->table.rows, cb_span(job->body.ptr, cb_min(job->body.len, l->body_bytes)),
                      job->size, width);
@@ -264,6 +271,7 @@ static bool read_query(struct cli *cli, struct wire_job_query *query, struct ctl
         cb_buf_append_str(error, "only ready jobs are sorted by priority; try --priority-below");
         return false;
     }
+    filter->schedule = o->schedule;
     query->from = o->from;
     ctl_filter_narrow(filter, query);
     query->body_bytes = (uint32_t)o->body_bytes;
@@ -363,10 +371,8 @@ static enum cli_exit run_finished(struct cli *cli)
     const char *tube = cli->operands[0] != NULL ? cli->operands[0] : "";
     struct wire_job_query query = {0};
     struct ctl_filter filter;
-    struct ctl_history_listing l = {.query.from = o->from,
-                                    .filter = &filter,
-                                    .schedule = o->schedule,
-                                    .limit = o->limit > 0 ? o->limit : UINT64_MAX};
+    struct ctl_history_listing l = {
+        .query.from = o->from, .filter = &filter, .limit = o->limit > 0 ? o->limit : UINT64_MAX};
     if (!read_query(cli, &query, &filter) ||
         (cli->operands[0] != NULL && !ctl_text_check_tube(tube, &cli->error)) ||
         !finished_read_time(o->since, &l.query.since_ms, &cli->error) ||
@@ -391,8 +397,11 @@ static enum cli_exit run_jobs(struct cli *cli)
     if (o->finished) {
         return run_finished(cli);
     }
-    if (o->since != NULL || o->until != NULL || o->schedule != NULL) {
-        return cli_usage(cli, "--since, --until and --schedule need --finished");
+    if (o->since != NULL || o->until != NULL) {
+        return cli_usage(cli, "--since and --until need --finished");
+    }
+    if (o->schedule != NULL && o->backup != NULL) {
+        return cli_usage(cli, "--schedule needs the history, which no backup has");
     }
     struct wire_job_query query = ctl_queue_query(cli->operands[0] != NULL ? cli->operands[0] : "");
     struct wire_tube_row tube = {0};
@@ -409,6 +418,7 @@ static enum cli_exit run_jobs(struct cli *cli)
         !print_jobs(cli, q, &tube, &query, &filter)) {
         return CLI_FAILED;
     }
+    selection_note_unsearched(q);
     cb_buf_append_str(&cli->out, cli->json ? "]" : "");
     if (filter.group != NULL) {
         print_group(cli, &group);
@@ -434,7 +444,7 @@ static const struct cb_option jobs_flags[] = {
     {CLI_OPTION(list_options, until, "until", STRING, "TIME"),
      .help = "only jobs that finished before TIME"},
     {CLI_OPTION(list_options, schedule, "schedule", STRING, "NAME"),
-     .help = "only finished jobs that this schedule has put"},
+     .help = "only jobs that this schedule has put; it needs the policy 'keep'"},
     SELECTION_FLAGS(list_options),
     {CLI_OPTION(list_options, state, "state", STRING, "STATE"), .def = "any",
      .help = "only ready, reserved, delayed or buried jobs"},

@@ -109,6 +109,7 @@ static enum cli_exit run_redrive(struct cli *cli)
         !redrive_all(&r->redrive, q, o)) {
         return CLI_FAILED;
     }
+    selection_note_unsearched(q);
     uint64_t n = r->redrive.jobs.done;
     if (cli->json) {
         cli_print_json(cli, ctl_json_count("redriven", n));

@@ -69,14 +69,13 @@ struct rows {
 static void append_row(struct rows *rows, const struct wire_record *r)
 {
     const struct wire_step *end = ctl_record_end(r);
-    const struct wire_step *error = wire_record_find(r, CB_STEP_ERROR);
     struct cb_buf *row = &rows->table.rows;
     cb_buf_printf(row, "%" PRIu64 "\t", r->id);
     ctl_text_escape(row, r->tube, SIZE_MAX);
     cb_buf_append_str(row, "\t");
     ctl_record_print_time(row, end->at_ms);
     cb_buf_printf(row, "\t%s\t%" PRIu32 "\t", ctl_record_step_text(end), end->attempt);
-    ctl_record_print_error(row, error != NULL ? error->text : CB_SPAN_NULL, CTL_RECORD_ERROR_WIDTH);
+    ctl_record_print_error(row, ctl_record_error(r, end->attempt), CTL_RECORD_ERROR_WIDTH);
     cb_buf_append_str(row, "\t");
     if (!ctl_record_print_type(row, r->body)) {
         ctl_text_preview(row, cb_span(r->body.ptr, cb_min(r->body.len, rows->body_bytes)), r->size,

@@ -46,6 +46,16 @@ bool selection_note_ungrouped(struct ctl_queue *q,
     return ok;
 }
 
+void selection_note_unsearched(const struct ctl_queue *q)
+{
+    if (q->unsearched > 0) {
+        fprintf(stderr,
+                "Note: %" PRIu64 " other job%s failed while the history was incomplete, so --grep "
+                "could not search any error text there.\n",
+                q->unsearched, ctl_text_plural(q->unsearched));
+    }
+}
+
 void selection_show_progress(uint64_t *shown_ns, uint64_t done, uint64_t total)
 {
     uint64_t now_ns = uv_hrtime();

@@ -36,6 +36,9 @@ selection_parse(const struct selection_options *o, struct ctl_filter *out, struc
 CB_MUST_USE bool
 selection_note_ungrouped(struct ctl_queue *q, const char *tube, const struct ctl_filter *filter);
 
+/* Prints a note if a search may have missed jobs, because their error texts are lost. */
+void selection_note_unsearched(const struct ctl_queue *q);
+
 /* Prints the progress once a second. `*shown_ns` is 0 at the first call. */
 void selection_show_progress(uint64_t *shown_ns, uint64_t done, uint64_t total);
 /* Erases the progress from a terminal. */

@@ -10,6 +10,7 @@
 #include "ctl/cli/cli.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/work/work_child.h"
+#include "ctl/cmd/work/work_output.h"
 #include "ctl/cmd/work/work_slot.h"
 
 /* Each needs five descriptors at most, and a process has 1,024 by default. */
@@ -55,7 +56,9 @@ static int run_slots(struct work *w, uint64_t n)
     CB_ASSERT(pthread_sigmask(SIG_BLOCK, &stops, NULL) == 0);
     CB_ASSERT(sigaction(SIGTERM, &action, NULL) == 0 && sigaction(SIGINT, &action, NULL) == 0);
     (void)signal(SIGPIPE, SIG_IGN);
-    while (started < n && (error = pthread_create(&threads[started], NULL, run_slot, w)) == 0) {
+    error = work_output_start();
+    while (error == 0 && started < n &&
+           (error = pthread_create(&threads[started], NULL, run_slot, w)) == 0) {
         started++;
     }
     CB_ASSERT(pthread_sigmask(SIG_UNBLOCK, &stops, NULL) == 0);
@@ -65,6 +68,7 @@ static int run_slots(struct work *w, uint64_t n)
     while (started > 0) {
         CB_ASSERT(pthread_join(threads[--started], NULL) == 0);
     }
+    work_output_finish();
     return error;
 }
 
@@ -79,6 +83,12 @@ static enum cli_exit run(struct cli *cli)
                      .timeout_ns = o->timeout_ns};
     if (!ctl_text_check_tube(w.tube, &cli->error)) {
         return CLI_USAGE;
+    }
+    if (!work_child_can_run(w.argv[0])) { /* a job that it reserved would lose a try */
+        cb_buf_append_str(&cli->error, "cannot run ");
+        ctl_text_preview(&cli->error, cb_span_str(w.argv[0]), 0, SIZE_MAX);
+        cb_buf_append_str(&cli->error, ": it is missing or not executable");
+        return CLI_FAILED;
     }
     w.stop_fd = stop_fd = eventfd(0, EFD_CLOEXEC);
     int error = stop_fd < 0 ? errno : work_children_init();

@@ -3,10 +3,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -16,6 +18,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_step.h"
+#include "ctl/cmd/work/work_output.h"
 
 #define STOP_MS 2000
 #define STOP_POLL_MS 10
@@ -27,9 +30,60 @@
 /* Nothing is written to it. The guards see its end when this process is gone. */
 static int life_line[2];
 
+/* Process 1 of a container inherits every orphan. It stays behind to reap them, and passes on
+ * stops. */
+static int leave_reaper(void)
+{
+    sigset_t handled, before;
+    CB_ASSERT(sigemptyset(&handled) == 0 && sigaddset(&handled, SIGCHLD) == 0 &&
+              sigaddset(&handled, SIGTERM) == 0 && sigaddset(&handled, SIGINT) == 0 &&
+              sigprocmask(SIG_BLOCK, &handled, &before) == 0);
+    pid_t worker = fork();
+    if (worker <= 0) {
+        int error = worker < 0 ? errno : 0;
+        CB_ASSERT(sigprocmask(SIG_SETMASK, &before, NULL) == 0);
+        return error;
+    }
+    for (;;) {
+        siginfo_t info;
+        int status;
+        int number = sigwaitinfo(&handled, &info);
+        if (number > 0 && number != SIGCHLD &&
+            info.si_code != SI_KERNEL) { /* a terminal signals both */
+            (void)kill(worker, number);
+        }
+        for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+            if (pid == worker) {
+                _exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+            }
+        }
+    }
+}
+
+bool work_child_can_run(const char *program)
+{
+    const char *path = getenv("PATH");
+    if (strchr(program, '/') != NULL || path == NULL) {
+        return path == NULL || access(program, X_OK) == 0;
+    }
+    for (size_t len;; path += len + 1) {
+        char file[PATH_MAX];
+        len = strcspn(path, ":");
+        (void)snprintf(file, sizeof(file), "%.*s%s%s", (int)len, path, len > 0 ? "/" : "", program);
+        bool is_found = access(file, X_OK) == 0;
+        if (is_found || path[len] == '\0') {
+            return is_found;
+        }
+    }
+}
+
 int work_children_init(void)
 {
     (void)signal(SIGCHLD, SIG_DFL); /* an inherited SIG_IGN would discard the exit statuses */
+    int error = getpid() == 1 ? leave_reaper() : 0;
+    if (error != 0) {
+        return error;
+    }
     return pipe2(life_line, O_CLOEXEC) == 0 ? 0 : errno;
 }
 
@@ -170,7 +224,7 @@ static void read_errors(struct work_child *c)
             close_fd(&c->errors_fd);
             return;
         }
-        (void)fwrite(bytes, 1, (size_t)n, stderr); /* the job matters more than our log */
+        work_output_write(cb_span(bytes, (size_t)n));
         cb_buf_commit(&c->errors, (size_t)n);
         cb_buf_consume(&c->errors, cb_excess(cb_buf_len(&c->errors), CB_HISTORY_TEXT_MAX));
     }
@@ -182,21 +236,31 @@ void work_child_poll(struct work_child *c)
         c->has_exited = true;
         close_fd(&c->exit_fd);
     }
-    read_errors(c);
+    if (c->has_exited || c->is_stopped || !work_output_is_full()) {
+        read_errors(c);
+    }
 }
 
-/* The guard is not reaped before work_child_finish, so the group's id cannot be another's. */
+/* The guard is not reaped before work_child_finish, so the group's id cannot be another's. A
+ * wrapper can exit before its program has cleaned up, but that still has the standard error
+ * open. */
 void work_child_stop(struct work_child *c)
 {
     c->is_stopped = true;
     (void)kill(-c->guard, SIGTERM);
-    for (unsigned waited_ms = 0; !c->has_exited; waited_ms += STOP_POLL_MS) {
-        if (waited_ms == STOP_MS) {
+    for (unsigned waited_ms = 0; !c->has_exited || (c->errors_fd >= 0 && waited_ms < STOP_MS);
+         waited_ms += STOP_POLL_MS) {
+        if (waited_ms == STOP_MS && !c->has_exited) {
             (void)kill(c->pid, SIGKILL); /* it may have left the group */
         }
         (void)poll(NULL, 0, STOP_POLL_MS);
         work_child_poll(c);
     }
+    (void)kill(-c->guard, SIGKILL);
+}
+
+void work_child_kill_rest(const struct work_child *c)
+{
     (void)kill(-c->guard, SIGKILL);
 }
 

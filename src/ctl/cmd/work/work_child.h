@@ -28,13 +28,17 @@ struct work_input {
     struct cb_span body;
 };
 
+/* Returns false if the program is missing or not executable. */
+bool work_child_can_run(const char *program);
 /* Call once, before any thread starts. */
 CB_MUST_USE int work_children_init(void);
 CB_MUST_USE int work_child_start(struct work_child *c, const struct work_input *in);
-/* Copies its standard error to ours, and notices its exit. It does not wait for the command. */
+/* Copies its standard error to ours, and notices its exit. It never waits. */
 void work_child_poll(struct work_child *c);
 /* Ends the group: SIGTERM, and after a moment SIGKILL. Returns when the command has exited. */
 void work_child_stop(struct work_child *c);
+/* Kills what a command that has exited has left in its group. */
+void work_child_kill_rest(const struct work_child *c);
 /* For a command that has exited. Processes that it has left in the background go on. */
 void work_child_finish(struct work_child *c);
 

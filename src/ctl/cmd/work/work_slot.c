@@ -14,6 +14,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_proxy.h"
 #include "ctl/cmd/work/work_child.h"
+#include "ctl/cmd/work/work_output.h"
 
 #define CONNECT_NS (2 * CB_NS_PER_S)
 /* A proxy without a leader closes its connections itself, after 24 s by default. */
@@ -53,12 +54,15 @@ static uint64_t now_ns(void)
 
 CB_PRINTF(1, 2) static void say(const char *format, ...)
 {
-    char line[1024];
+    char text[1024];
+    struct cb_buf line = CB_BUF_NULL;
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(line, sizeof(line), format, arguments);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    fprintf(stderr, "coolbeans work: %s\n", line);
+    cb_buf_printf(&line, "coolbeans work: %s\n", text);
+    work_output_write(cb_buf_span(&line));
+    cb_buf_fini(&line);
 }
 
 void work_stop(struct work *w)
@@ -248,11 +252,13 @@ static bool watch(struct slot *s, struct job *j, struct work_child *child)
             work_child_stop(child);
             return !must_let_go(j);
         }
+        bool is_full = work_output_is_full();
         struct pollfd fds[] = {{.fd = j->is_held ? s->server.fd : -1, .events = POLLIN},
-                               {.fd = child->errors_fd, .events = POLLIN},
+                               {.fd = is_full ? -1 : child->errors_fd, .events = POLLIN},
                                {.fd = child->exit_fd, .events = POLLIN}};
         uint64_t ms = cb_excess(wake_ns, now_ns()) / CB_NS_PER_MS + 1;
-        if (poll(fds, 3, (int)cb_min(ms, child->exit_fd >= 0 ? INT32_MAX : EXIT_POLL_MS)) > 0 &&
+        if (poll(fds, 3,
+                 (int)cb_min(ms, child->exit_fd >= 0 && !is_full ? INT32_MAX : EXIT_POLL_MS)) > 0 &&
             fds[0].revents != 0) {
             take_touch_reply(s, j);
         }
@@ -262,7 +268,31 @@ static bool watch(struct slot *s, struct job *j, struct work_child *child)
 
 /* ---- ending a job ---- */
 
-/* The first line is the one that lists show. Most programs write their reason last. */
+static bool names_error(struct cb_span line)
+{
+    static const char *const words[] = {"rror", "ERROR", "xception", "panic", "fatal", "FATAL"};
+    for (size_t i = 0;
+         i < sizeof(words) / sizeof(words[0]) && line.ptr[0] > ' ' && line.ptr[0] != '#'; i++) {
+        if (memmem(line.ptr, line.len, words[i], strlen(words[i])) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Most programs write their reason last, but Node, PHP and Go follow it with a stack trace. */
+static struct cb_span find_reason(struct cb_span rest)
+{
+    struct cb_span last = CB_SPAN_NULL;
+    struct cb_span last_error = CB_SPAN_NULL;
+    while (rest.len > 0) {
+        last = ctl_text_take_line(&rest);
+        last_error = last.len > 0 && names_error(last) ? last : last_error;
+    }
+    return last_error.len > 0 ? last_error : last;
+}
+
+/* The first line is the one that lists show. */
 static void describe_failure(struct cb_buf *out, const struct work_child *child, bool has_timed_out)
 {
     struct cb_span all = cb_buf_span(&child->errors);
@@ -279,11 +309,10 @@ static void describe_failure(struct cb_buf *out, const struct work_child *child,
     if (all.len == 0) {
         return;
     }
-    const uint8_t *newline = memrchr(all.ptr, '\n', all.len);
-    const uint8_t *last = newline != NULL ? newline + 1 : all.ptr;
-    size_t summary_len = cb_min((size_t)(all.ptr + all.len - last), SUMMARY_MAX);
+    struct cb_span reason = find_reason(all);
+    size_t summary_len = cb_min(reason.len, SUMMARY_MAX);
     cb_buf_append_str(out, ": ");
-    cb_buf_append(out, last, summary_len);
+    cb_buf_append(out, reason.ptr, summary_len);
     if (summary_len < all.len) {
         size_t len = cb_min(all.len, CB_HISTORY_TEXT_MAX - cb_buf_len(out) - 1);
         cb_buf_append_str(out, "\n");
@@ -304,10 +333,11 @@ static bool send_error(struct slot *s, const struct job *j, struct cb_span text)
     return ok;
 }
 
-/* A kick does not reset the count of reserves, so each round of tries ends at a multiple. */
+/* A kick does not reset the count of reserves, so each round of tries ends at a multiple. Taking a
+ * job back can have passed one. */
 static bool is_last_try(const struct slot *s, const struct job *j)
 {
-    return s->work->tries != 0 && j->attempt % s->work->tries == 0;
+    return s->work->tries != 0 && j->reserves / s->work->tries > (j->attempt - 1) / s->work->tries;
 }
 
 /* An empty `failure` deletes the job. */
@@ -359,6 +389,7 @@ static void finish_job(struct slot *s, struct job *j, struct work_child *child, 
         return;
     }
     if (has_timed_out || child->status != 0) {
+        work_child_kill_rest(child); /* it would run beside the next attempt */
         describe_failure(&failure, child, has_timed_out);
         struct cb_span lines = cb_buf_span(&failure);
         (void)ctl_text_escape_prose(&summary, ctl_text_take_line(&lines), SUMMARY_MAX);

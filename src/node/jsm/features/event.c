@@ -88,11 +88,12 @@ static void send(const struct jsm *m, struct jsm_event *event, const struct jsm_
     }
 }
 
-/* A redrive is always reported, because it can take a job out of the tubes with `keep`. */
+/* A redrive is always reported, because it can take a job out of the tubes with `keep`, and
+ * restarts the count of attempts. */
 static void report(const struct jsm_job *j, enum cb_step step, const struct jsm_conn *worker)
 {
     const struct jsm *m = j->tube->machine;
-    if (m->policies->set.n == 0 || step == CB_STEP_NONE) {
+    if (step == CB_STEP_NONE || (m->policies->set.n == 0 && step != CB_STEP_REDRIVEN)) {
         return;
     }
     struct cb_span kept = kept_in(j);
@@ -139,8 +140,9 @@ void jsm_event_job_deleted(const struct jsm_job *j, enum jsm_transition why)
         report(j, CB_STEP_DELETED, NULL);
         return;
     }
-    /* A connection's latest job is not stored, so the job's record must decide after a load. */
-    bool is_unknown = why == JSM_BY_DELETE && l->deleter->is_worker && l->deleter->latest_job == 0;
+    /* A connection remembers only its latest job, and not after a load. The job's record
+     * decides. */
+    bool is_unknown = why == JSM_BY_DELETE && l->deleter->is_worker;
     report(j, (enum cb_step)ending_steps[why], is_unknown ? l->deleter : NULL);
 }
 
