@@ -90,7 +90,7 @@ static void digest_event(void *data, const struct jsm_event *e)
                                 e->created_ns,
                                 e->pri};
     const struct cb_span parts[] = {cb_span(numbers, sizeof numbers), e->tube, e->kept_in, e->group,
-                                    e->worker};
+                                    e->step == CB_STEP_RESERVED ? e->worker : CB_SPAN_NULL};
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
         *digest = cb_hash_seeded(parts[i].ptr, parts[i].len, *digest);
     }
