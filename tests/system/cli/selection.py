@@ -63,7 +63,7 @@ ROWS = {
     "schedule resume": ("{tube}", [0], "+ {tube} --every"),
     "schedule remove": ("{tube}", [0], "- {tube} --every"),
     "schedule apply": ("/dev/null", [0], "no change"),
-    "namespace set": ("{tube} max-jobs=1000", [0], "+ {tube} max-jobs=1000"),
+    "namespace set": ("{tube} max-jobs=1000 --json", [0], '"max_jobs":1000'),
     "namespace list": ("", [0], "{tube}"),
     "status": ("", [0], "{member} leads"),
     "doctor": ("", [0, 1], "node {member}: leader"),
