@@ -45,9 +45,10 @@ static const char tables[] =
     "policies BLOB);"
     "INSERT INTO state VALUES (0, 0, 0, 0, 0, x'');"
     "CREATE TABLE patterns (pattern BLOB PRIMARY KEY, since_ms INT) WITHOUT ROWID;"
-    "CREATE TABLE open (id INTEGER PRIMARY KEY, kept_in BLOB, share INT, record BLOB);"
+    "CREATE TABLE open (id INTEGER PRIMARY KEY, kept_in BLOB, share INT, has_error INT, "
+    "record BLOB);"
     "CREATE INDEX open_tubes ON open (id, kept_in);"
-    "CREATE INDEX open_shares ON open (share);"
+    "CREATE INDEX open_shares ON open (share, has_error);"
     "CREATE TABLE done (position INTEGER PRIMARY KEY, id INT UNIQUE, kept_in BLOB, share INT, "
     "record BLOB);"
     "CREATE INDEX done_tubes ON done (kept_in);"
@@ -309,6 +310,16 @@ bool history_db_take_record(struct history_db *db, struct history_record *out)
     return true;
 }
 
+static bool has_error(const struct wire_record *f)
+{
+    for (uint32_t i = 0; i < f->n_steps; i++) {
+        if (f->steps[i].kind == CB_STEP_ERROR) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void history_db_write_record(struct history_db *db, const struct history_record *r)
 {
     const struct wire_record *f = &r->fields;
@@ -321,7 +332,8 @@ void history_db_write_record(struct history_db *db, const struct history_record 
         (void)history_db_run(db, SQL_WRITE_DONE, "nnsns", f->position, f->id, r->kept_in, r->share,
                              stored);
     } else {
-        (void)history_db_run(db, SQL_WRITE_OPEN, "nsns", f->id, r->kept_in, r->share, stored);
+        (void)history_db_run(db, SQL_WRITE_OPEN, "nsnns", f->id, r->kept_in, r->share,
+                             (uint64_t)has_error(f), stored);
     }
     history_db_charge(db, r->share, 1, (int64_t)stored.len);
 }

@@ -28,6 +28,8 @@ struct history_store {
     uint64_t checked_id;
     char expired_tube[CB_TUBE_NAME_MAX];
     size_t expired_tube_len;
+    bool has_expired; /* the files still have the bytes of records whose time is over */
+    uint64_t next_erase_ms;
 };
 
 /* ---- history_upkeep.c ---- */
@@ -47,6 +49,9 @@ void history_check_open(struct history_store *s, struct history_task *t);
 /* These return true if more records must go. */
 bool history_expire(struct history_store *s, uint64_t now_ms);
 bool history_trim(struct history_store *s, uint64_t bytes_max);
+/* Overwrites expired records in the files, which an idle node would never do. Not in a
+ * transaction. */
+void history_erase(struct history_store *s, uint64_t now_ms);
 /* Returns the time from which the size limit has removed no record of the tubes whose names begin
  * with that namespace. An empty name stands for the tubes without one. */
 uint64_t history_untrimmed_since_ms(struct history_db *db, struct cb_span ns);

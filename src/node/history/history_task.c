@@ -177,6 +177,7 @@ static void write_all(struct history_store *s,
     history_db_store_charges(&s->db);
     store_place(s);
     (void)history_db_run(&s->db, SQL_COMMIT, "");
+    history_erase(s, t->now_ms);
 }
 
 /* Trimming needs time and space itself, so a file that is far too large is deleted instead. */

@@ -7,6 +7,7 @@
 
 #define EXPIRE_TUBES_MAX 256
 #define EXPIRE_RECORDS_MAX UINT64_C(2048)
+#define ERASE_INTERVAL_MS 10000
 #define TRIM_RECORDS UINT64_C(64)
 #define TRIM_ROUNDS_MAX 256
 /* Limits the part of the disk space that is left to the write-ahead log. */
@@ -97,6 +98,7 @@ static void revise(struct history_store *s, uint64_t id, const struct history_it
         return;
     }
     if (history_keep_ms(&s->policies, r.kept_in) == 0) {
+        s->has_expired |= r.kept_in.len > 0 || end != NULL;
         history_record_strip(&r);
     }
     if (end != NULL) {
@@ -187,6 +189,7 @@ bool history_expire(struct history_store *s, uint64_t now_ms)
         uint64_t below = keep_ms > 0 ? cb_excess(now_ms, keep_ms) * 1000 : INT64_MAX;
         if (history_db_run(db, SQL_EXPIRED, "snn", tube, below, left)) {
             left -= delete_rows(db, SQL_DELETE_DONE, rows, left);
+            s->has_expired = true;
         }
         if (left == 0) {
             return true;
@@ -197,6 +200,17 @@ bool history_expire(struct history_store *s, uint64_t now_ms)
     return false;
 }
 
+void history_erase(struct history_store *s, uint64_t now_ms)
+{
+    if (s->has_expired && now_ms >= s->next_erase_ms) {
+        for (bool has_row = history_db_run(&s->db, SQL_CHECKPOINT, ""); has_row;) {
+            has_row = history_db_next(&s->db);
+        }
+        s->has_expired = false;
+        s->next_erase_ms = now_ms + ERASE_INTERVAL_MS;
+    }
+}
+
 uint64_t history_untrimmed_since_ms(struct history_db *db, struct cb_span ns)
 {
     return history_db_run(db, SQL_READ_LOSS, "n", history_share(ns) % LOSS_BUCKETS)
@@ -204,8 +218,8 @@ uint64_t history_untrimmed_since_ms(struct history_db *db, struct cb_span ns)
                : 0;
 }
 
-/* Removes the oldest records of the largest share, its finished jobs first. Returns false if there
- * is no share. */
+/* Removes the oldest records of the largest share, its finished jobs first and its error texts
+ * last. Returns false if there is no share. */
 static bool drop_oldest(struct history_store *s)
 {
     struct history_db *db = &s->db;

@@ -221,8 +221,10 @@ static void a_new_job_does_not_get_the_record_of_its_id(CB_UNUSED void **state)
 static bool file_has(const char *text)
 {
     struct cb_buf bytes = CB_BUF_NULL;
-    restart_at(r->last.index); /* which merges the write-ahead log */
+    char log[sizeof(r->file) + sizeof("-wal")];
+    (void)snprintf(log, sizeof(log), "%s-wal", r->file);
     (void)!cb_file_read(r->file, CB_MIB, &bytes);
+    (void)!cb_file_read(log, 4 * CB_MIB, &bytes);
     bool has_text = cb_buf_len(&bytes) > 0 &&
                     memmem(bytes.base, cb_buf_len(&bytes), text, strlen(text)) != NULL;
     cb_buf_fini(&bytes);
@@ -319,6 +321,22 @@ static void at_its_size_the_oldest_finished_jobs_go(CB_UNUSED void **state)
     r->task.bytes_max = 0;
     run();
     assert_int_not_equal(access(r->file, F_OK), 0);
+}
+
+static void at_its_size_waiting_jobs_go_before_errors(CB_UNUSED void **state)
+{
+    static char body[CB_HISTORY_TEXT_MAX];
+    memset(body, 'x', sizeof(body) - 1);
+    r->task.bytes_max = HISTORY_BYTES_MIN;
+    add(event(1, CB_STEP_ERROR, "boom"));
+    for (uint64_t id = 2; id <= 3000; id++) {
+        add(event(id, CB_STEP_PUT, body));
+        if (id % 50 == 0) {
+            run();
+        }
+    }
+    assert_int_equal(look_up(1, true), 1);
+    assert_int_equal(look_up(2, true), 0);
 }
 
 static void finish_job_in(const char *ns, const char *tube, uint64_t id, const char *body)
@@ -443,6 +461,7 @@ int main(void)
         TEST(an_error_after_the_end_needs_the_last_attempt),
         TEST(a_long_life_keeps_its_first_and_last_steps),
         TEST(at_its_size_the_oldest_finished_jobs_go),
+        TEST(at_its_size_waiting_jobs_go_before_errors),
         TEST(at_its_size_only_the_largest_namespace_loses_records),
         TEST(a_corrupt_file_is_replaced),
         TEST(a_file_of_version_1_opens),
