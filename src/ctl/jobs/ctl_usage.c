@@ -2,6 +2,9 @@
 
 #include <inttypes.h>
 
+#include "common/base/cb_math.h"
+#include "common/base/cb_schedule.h"
+#include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_json.h"
@@ -49,18 +52,30 @@ static json_t *row_json(const struct wire_namespace_row *row)
     return o;
 }
 
-json_t *ctl_usage_json(struct ctl_leader *l, const char *only)
+static int compare_sizes(const void *a, const void *b)
+{
+    const struct wire_namespace_row *x = a, *y = b;
+    return x->jobs != y->jobs ? (x->jobs < y->jobs) - (x->jobs > y->jobs)
+                              : cb_schedule_compare_names(x->name, y->name);
+}
+
+json_t *ctl_usage_json(struct ctl_leader *l, const char *only, uint32_t largest)
 {
     struct wire_namespace_page page = {0};
     json_t *all = NULL;
     if (ctl_usage_read(l, only, &page)) {
         json_t *rows = json_array();
-        for (uint32_t i = 0; i < page.n_namespaces; i++) {
+        uint32_t n = page.n_namespaces;
+        if (largest > 0) {
+            cb_sort(page.namespaces, n, sizeof(*page.namespaces), compare_sizes);
+            n = (uint32_t)cb_min(n, largest);
+        }
+        for (uint32_t i = 0; i < n; i++) {
             CB_ASSERT(json_array_append_new(rows, row_json(&page.namespaces[i])) == 0);
         }
         all = json_object();
         ctl_json_set(all, "namespaces", rows);
-        ctl_json_set_number(all, "omitted", page.omitted);
+        ctl_json_set_number(all, "omitted", page.omitted + page.n_namespaces - n);
     }
     wire_namespace_page_fini(&page);
     return all;

@@ -22,8 +22,9 @@
 CB_MUST_USE bool
 ctl_usage_read(struct ctl_leader *l, const char *only, struct wire_namespace_page *out);
 /* The same as {"namespaces":[{"name":N,"jobs":N,...}],"omitted":N}. A missing cap is null, and so
- * is the name of the row for everything outside the namespaces. */
-json_t *ctl_usage_json(struct ctl_leader *l, const char *only);
+ * is the name of the row for everything outside the namespaces. Unless `largest` is 0, it has only
+ * so many rows: those with the most jobs. */
+json_t *ctl_usage_json(struct ctl_leader *l, const char *only, uint32_t largest);
 
 /* Sets "max_jobs" and "max_bytes". */
 void ctl_usage_set_caps_json(json_t *object, const struct cb_caps *caps);

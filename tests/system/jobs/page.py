@@ -265,6 +265,18 @@ def schedules(page, tool, url):
     tool("clear", "t", "--yes")
 
 
+def namespaces(page, tool, url):
+    tool("namespace", "set", "shop", "max-jobs=2", "max-bytes=1m")
+    jobs = [tool("put", "shop/mail", body).stdout.strip() for body in "ab"]
+    page.get(url)
+    for text in "2 of 2", "2 B of 1 MiB", "full":
+        page.sees("#namespace-rows", text)
+    page.screen(360, 740)
+    check_fits(page)
+    page.screen(1280, 720)
+    tool("delete", *jobs)
+
+
 def unblocking(page, client, tool, url):
     tool("policy", "set", "ledger", "group=json:g", "ordered=yes")
     blocker = block_group(client, "ledger", NASTY)
@@ -307,6 +319,7 @@ def dashboard(options):
             schedules(page, tool, url)
             with cluster.client() as worker:
                 outdated_dialogs(page, worker, tool)
+            namespaces(page, tool, url)
             failing_over(page, client, cluster)
 
 

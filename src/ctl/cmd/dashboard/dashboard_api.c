@@ -12,8 +12,10 @@
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_redrive.h"
 #include "ctl/jobs/ctl_schedules.h"
+#include "ctl/jobs/ctl_usage.h"
 #include "ctl/pki/files.h"
 
+#define NAMESPACES_SHOWN 25
 #define SCHEDULES_SHOWN 25
 #define WORKERS_SHOWN 200
 
@@ -81,6 +83,12 @@ static json_t *get_schedules(struct ctl_queue *q, const struct dashboard_args *a
 static json_t *get_workers(struct ctl_queue *q, const struct dashboard_args *a)
 {
     return ctl_json_workers(q, a->tube, WORKERS_SHOWN);
+}
+
+static json_t *get_namespaces(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    (void)a;
+    return ctl_usage_json(q->leader, q->targets->ns, NAMESPACES_SHOWN);
 }
 
 /* ---- changing ---- */
@@ -157,6 +165,7 @@ static const struct route {
     {"GET", "groups", get_groups, true, false},
     {"GET", "schedules", get_schedules, false, false},
     {"GET", "workers", get_workers, true, false},
+    {"GET", "namespaces", get_namespaces, false, false},
     {"GET", "count", dashboard_get_clear_count, true, false},
     {"GET", "redrive-count", dashboard_get_redrive_count, true, false},
     {"POST", "delete", post_delete, false, true},

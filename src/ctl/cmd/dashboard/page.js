@@ -21,6 +21,7 @@ import finishedView from "./view_finished.js";
 import groupsView from "./view_groups.js";
 import headerView, { drawVerdict } from "./view_header.js";
 import kindsView from "./view_kinds.js";
+import namespacesView from "./view_namespaces.js";
 import schedulesView from "./view_schedules.js";
 import totalsView from "./view_totals.js";
 import tubeView from "./view_tube.js";
@@ -28,7 +29,8 @@ import tubesView from "./view_tubes.js";
 import workersView from "./view_workers.js";
 
 const VIEWS = [
-  headerView, totalsView, tubesView, tubeView, groupsView, kindsView, failuresView, finishedView, activityView, workersView, schedulesView,
+  headerView, totalsView, tubesView, tubeView, groupsView, kindsView, failuresView, finishedView, activityView, workersView,
+  namespacesView, schedulesView,
 ];
 
 const REFRESH_MS = 1000;

@@ -5,6 +5,11 @@ const INDENT_MAX = 12; // levels; without a limit, a deeply nested body would ta
 export const number = (n) => n.toLocaleString("en", { maximumFractionDigits: n < 10 ? 1 : 0 });
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 
+export function size(bytes) {
+  const unit = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));
+  return `${number(bytes / 1024 ** unit)} ${["B", "KiB", "MiB", "GiB", "TiB"][unit]}`;
+}
+
 // Controls, and characters that hide or reorder text, are shown as escapes.
 export const visible = (text) =>
   (text ?? "").replace(/\r\n/g, "\n").replace(/[^\P{Cc}\n\t]|[\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/gu, (c) => `\\u{${c.codePointAt(0).toString(16)}}`);

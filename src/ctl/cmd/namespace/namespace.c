@@ -174,7 +174,7 @@ static enum cli_exit run_list(struct cli *cli)
         return CLI_FAILED;
     }
     if (cli->json) {
-        json_t *all = ctl_usage_json(leader, cli->ns);
+        json_t *all = ctl_usage_json(leader, cli->ns, 0);
         if (all != NULL) {
             cli_print_json(cli, all);
         }
