@@ -1,5 +1,6 @@
 #include "ctl/archive/scope.h"
 
+#include "common/base/cb_caps.h"
 #include "common/base/cb_extras.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_namespace.h"
@@ -144,6 +145,20 @@ static bool on_schedules(struct archive_sink *sink, struct cb_span list)
     return ok;
 }
 
+static bool on_caps(struct archive_sink *sink, struct cb_span list)
+{
+    const struct scope *s = CB_CONTAINER(sink, struct scope, sink);
+    struct cb_buf own = CB_BUF_NULL;
+    for (struct cb_caps caps; s->mode == SCOPE_SELECT && cb_caps_take(&list, &caps);) {
+        if (cb_span_eq(caps.ns, s->ns)) {
+            cb_caps_put(&own, &caps);
+        }
+    }
+    bool ok = archive_give_caps(s->next, cb_buf_span(&own));
+    cb_buf_fini(&own);
+    return ok;
+}
+
 static bool on_end(struct archive_sink *sink, bool is_whole)
 {
     const struct scope *s = CB_CONTAINER(sink, struct scope, sink);
@@ -157,7 +172,8 @@ scope_sink(struct scope *s, struct cb_span ns, enum scope_mode mode, struct arch
                                  .job = mode == SCOPE_PREFIX ? prefix_job : select_job,
                                  .end = on_end,
                                  .policies = on_policies,
-                                 .schedules = on_schedules},
+                                 .schedules = on_schedules,
+                                 .caps = on_caps},
                         .next = next,
                         .ns = ns,
                         .mode = mode};

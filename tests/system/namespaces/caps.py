@@ -4,6 +4,7 @@
 --make writes the stored backup, with the programs in --bin.
 """
 # runs: docs/reference/limits.md#caps
+# runs: docs/operations/namespaces.md#limit-it
 
 import pathlib
 import shlex
@@ -52,6 +53,10 @@ def only_its_own_puts_are_refused(options):
             return done.returncode, done.output
 
         manual.follow("docs/reference/limits.md#caps", run)
+        for line in manual.block("docs/operations/namespaces.md#limit-it").text.splitlines():
+            c.tool(*line.split()[1:], c.via_nodes)
+        equal(caps(c)["shop"], (1000000, 10 << 30), "the guide's caps")
+        cap(c, "shop", "max-jobs=none")
         set_caps(c)
         for words in ["blog", "rate=1/s"], ["blog", "max-jobs=-1"], ["a/b", "max-jobs=1"]:
             cap(c, *words, code=2)
@@ -75,7 +80,8 @@ def only_its_own_puts_are_refused(options):
                 pass
             until("the full cluster", 30, lambda: c.status("n1")["problem"])
             for command in "status", "doctor":
-                check("namespace blog" in c.tool(command, c.via_nodes, code=(0, 1, 3)).stdout, f"{command} names nobody")
+                text = c.tool(command, c.via_nodes, code=(0, 1, 3)).stdout
+                check("namespace blog" in text, f"{command} does not name the largest namespace")
             check("blog" not in str(c.report()), "teams can read the name in the status")
 
 
@@ -92,6 +98,8 @@ def they_survive_every_copy(options):
 
         new.tool("restore", file, "--tube=tube-to-corrupt", new.via_nodes)
         equal(caps(new), {}, "the caps after the restore of one tube")
+        new.tool("restore", file, "--namespace=blog", new.via_nodes)
+        equal(caps(new), {"blog": CAPS["blog"]}, "the caps after the restore of one namespace")
         cap(new, "shop", "max-jobs=7")
         new.tool("restore", STORED_BACKUP, "--add", new.via_nodes)
         equal(caps(new), {**CAPS, "shop": (7, None)}, "the caps after a full restore")

@@ -7,7 +7,7 @@
 
 bool load_caps_are_wanted(const struct backup_run *r)
 {
-    return !r->no_policies && r->tubes.len == 0 && r->cli->ns == NULL;
+    return !r->no_policies && r->tubes.len == 0;
 }
 
 static void print(const char *lead, const struct cb_caps *caps, FILE *out)
@@ -32,6 +32,9 @@ bool load_caps(struct backup_run *r,
         return archive_fail(r->error, ", or add --no-policies. No job was loaded");
     }
     for (struct cb_caps caps; cb_caps_take(&list, &caps);) {
+        if (r->ns.len > 0 && !cb_span_eq(caps.ns, r->ns)) {
+            continue;
+        }
         const struct cb_command command =
             cb_caps_command(&caps, CB_CAPS_JOBS | CB_CAPS_BYTES | CB_CAPS_IF_NONE);
         struct cb_reply reply;

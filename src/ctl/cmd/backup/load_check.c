@@ -34,7 +34,9 @@ bool load_check_source(const struct backup_run *r)
 {
     const struct tally *jobs = &r->tally;
     if (r->ns.len > 0 && r->binlog == NULL &&
-        jobs->jobs + jobs->pauses + jobs->policies + jobs->schedules + r->scope.strays == 0) {
+        jobs->jobs + jobs->pauses + jobs->policies + jobs->schedules + jobs->caps_bytes +
+                r->scope.strays ==
+            0) {
         return archive_fail(r->error,
                             "%s has nothing in the namespace %s, so nothing was changed; "
                             "'coolbeans tubes --from FILE' lists the tubes of a backup",

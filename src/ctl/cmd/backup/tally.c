@@ -85,7 +85,9 @@ static bool on_schedules(struct archive_sink *s, struct cb_span list)
 
 static bool on_caps(struct archive_sink *s, struct cb_span list)
 {
-    return archive_give_caps(CB_CONTAINER(s, struct tally, sink)->next, list);
+    struct tally *t = CB_CONTAINER(s, struct tally, sink);
+    t->caps_bytes += list.len;
+    return archive_give_caps(t->next, list);
 }
 
 static bool on_end(struct archive_sink *s, bool is_whole)

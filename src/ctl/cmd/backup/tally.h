@@ -19,7 +19,8 @@ struct tally {
     struct archive_head head;          /* without its pauses */
     uint64_t jobs, in_state[ARCHIVE_BURIED + 1], bytes, largest, largest_id, pauses, policies;
     uint64_t schedules;
-    uint64_t shown_ns; /* when progress was; 0: there is no terminal */
+    uint64_t caps_bytes; /* of the list of the namespaces' caps */
+    uint64_t shown_ns;   /* when progress was; 0: there is no terminal */
 };
 
 /* No `tubes`: all of them. `next` may be NULL. */
