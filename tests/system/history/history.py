@@ -135,10 +135,12 @@ def an_error_belongs_to_its_attempt(options):
         until("the text", 30, lambda: tool.json("jobs", "--failed", "--grep", "first cause")["jobs"])
         tool("redrive", "default")
         worker.bury(worker.reserve_job(job)[0])
-        equal([found.get("error") for found in tool.json("jobs", "--failed")["jobs"]], [None], "the second failure's text")
+        equal([found.get("error") for found in tool.json("jobs", "--failed")["jobs"]], [None],
+              "the second failure's text")
         equal(tool("jobs", "--failed", "--grep", "first cause").stderr, "", "the notes of a complete search")
         shutil.rmtree(c.data["n1"] / "history")
-        until("a note", 30, lambda: tool("put", "other", "x") and tool("jobs", "--failed", "--grep", "first cause").stderr)
+        until("a note", 30,
+              lambda: tool("put", "other", "x") and tool("jobs", "--failed", "--grep", "first cause").stderr)
 
 
 def it_survives_failures(options):

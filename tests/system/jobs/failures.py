@@ -87,7 +87,8 @@ def check_selections(tool):
     equal(tubes("default", "--failed") + tubes("default", "--retrying"), ["default"], "one tube")
     equal(tubes("emails", "--failed") + tubes("dead", "--failed"), ["dead"] * 2, "a dead letter, by both its tubes")
     equal(tubes("--failed", "--grep", "RuntimeException: no"), ["rejected"], "a search for Symfony's error")
-    equal([job["error"] for job in tool.json("jobs", "invoices", "--retrying")["jobs"]], ["RuntimeException: no"], "errors")
+    equal([job["error"] for job in tool.json("jobs", "invoices", "--retrying")["jobs"]], ["RuntimeException: no"],
+          "errors")
     tool.refuses("no tube", "jobs", "mistyped", "--failed")
     check("messenger:failed:retry" in tool("redrive", "rejected", code=(0, 1)).stderr, "no advice for Symfony")
     equal(tool.json("jobs", "rejected")["jobs"][0]["type"], INVOICE, "the type behind a stack trace")

@@ -93,7 +93,8 @@ def admins_work_at_once(options):
         for _ in range(20):
             other.get("count?tube=two")
         equal(alice.status("POST", clear), 200, "the second batch")
-        equal([client.stats_tube("two")["current-jobs-ready"], alice.get("overview")["total"]["ready"]], [1500] * 2, "jobs")
+        equal([client.stats_tube("two")["current-jobs-ready"], alice.get("overview")["total"]["ready"]], [1500] * 2,
+              "jobs")
 
 
 def access_ends(options):

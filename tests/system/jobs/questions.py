@@ -1,5 +1,5 @@
-"""Proves that the dashboard answers what happened to a job, with Laravel's payloads and after a failover: why it failed,
-whether it ran, what a schedule did, and whose jobs fail. Errors and arguments stay text."""
+"""Proves that the dashboard answers what happened to a job, with Laravel's payloads and after a failover: why it
+failed, whether it ran, what a schedule did, and whose jobs fail. Errors and arguments stay text."""
 
 import json
 

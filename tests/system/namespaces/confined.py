@@ -32,7 +32,8 @@ COMMANDS = {
     "status": ["--json"],
     "namespace list": ["--json"],
     "tubes": ["--json", "--activity"],
-    "jobs": ["--failed --json", "--retrying --json", "--finished --json", "mail --json", "mail --failed", "lost --failed"],
+    "jobs": ["--failed --json", "--retrying --json", "--finished --json", "mail --json", "mail --failed",
+             "lost --failed"],
     "show": ["{id} --json"],
     "workers": ["--json"],
     "put": ["mail x"],
@@ -125,7 +126,8 @@ def neighbor(c, worker, ids):
 
 
 def check_text(text, what):
-    check(SECRET not in text and "blog" not in text, f"{what} reveals: {text}")
+    """The team's own tube may be called blog/mail. The neighbor's other names and all its bodies remain telling."""
+    check(SECRET not in text and "blog" not in text.replace("blog/mail", ""), f"{what} reveals: {text}")
 
 
 def commands(c, team, ids):
@@ -172,13 +174,13 @@ def methods(channel, ids, metadata):
         for request in requests(METHODS.get(method, []), ids):
             code, reply = call(method, request)
             equal(code, grpc.StatusCode.OK, f"{method} {request}: {reply}")
-            # The team's own tube may be called blog/mail.
-            check_text(re.sub(r"(\.\./|/)?blog/mail", "", reply.decode("latin-1")), f"{method} {request}")
+            check_text(reply.decode("latin-1"), f"{method} {request}")
     table = (ROOT / "src/common/base/cb_op.def").read_text()
     for name, number in re.findall(r"^CB_OP\((\w+), +(\d+), \d+, OPERATOR", table, re.M):
         for request in requests(OPERATIONS.get(name, [VALID.get(name, {})]), ids):
             code, reply = call("Admin/Apply", rpc.field(2, rpc.field(3, int(number)) + request))
-            equal(code, grpc.StatusCode.OK if name in OPERATIONS else grpc.StatusCode.PERMISSION_DENIED, f"{name}: {reply}")
+            equal(code, grpc.StatusCode.OK if name in OPERATIONS else grpc.StatusCode.PERMISSION_DENIED,
+                  f"{name}: {reply}")
 
 
 def routes(team, ids):

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """A team does its work inside its namespace with the same files as any other, and each change names who made it."""
+# runs: docs/operations/namespaces.md#give-a-team-its-own-key
 
 import re
 
-from cbtest import releases, testing
+from cbtest import manual, releases, testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
 from cbtest.ports import free_address
@@ -37,7 +38,8 @@ def the_same_files_serve_two_namespaces(options):
             team("schedule", "apply", "-", feed=SCHEDULES)
             equal((names(team, "policy"), names(team, "schedule")), (["*", "failed"], ["nightly", "weekly"]), "inside")
         equal(names(tool, "schedule"), ["nightly", "shop-staging/nightly", "shop-staging/weekly", "shop/weekly"], "all")
-        equal(names(tool, "policy"), ["*", "elsewhere", "shop-staging/*", "shop-staging/failed", "shop/*", "shop/failed"],
+        equal(names(tool, "policy"),
+              ["*", "elsewhere", "shop-staging/*", "shop-staging/failed", "shop/*", "shop/failed"],
               "all policies")
         equal(shop.json("policy", "show", "mail")["policy"]["expire"]["value"], "9d", "an inherited key")
         shop("schedule", "set", "x" * 199, "--every", "1d", "--tube", "mail", "x", code=1)
@@ -45,12 +47,14 @@ def the_same_files_serve_two_namespaces(options):
         job = int(staging.text("schedule", "run", "nightly"))
         client.release(client.reserve_job(job)[0])
         equal(client.stats_job(job)["tube"], "shop-staging/failed", "the dead letter's tube")
-        equal([(j["tube"], j["origin"]) for j in staging.json("jobs", "--failed")["jobs"]], [("failed", "mail")], "failed")
+        equal([(j["tube"], j["origin"]) for j in staging.json("jobs", "--failed")["jobs"]], [("failed", "mail")],
+              "failed")
         staging("redrive", "failed")
         equal(client.stats_job(job)["tube"], "shop-staging/mail", "the tube after the redrive")
         staging("delete", job)
         until("the run", 30, lambda: staging.json("jobs", "--finished", "--schedule", "nightly")["jobs"])
-        equal([step.get("tube") for step in staging.json("show", job)["timeline"] if "tube" in step], ["failed", "mail"],
+        equal([step.get("tube") for step in staging.json("show", job)["timeline"] if "tube" in step],
+              ["failed", "mail"],
               "the moves")
 
         equal(client.stats_job(job := int(shop.text("put", "mail", "x")))["tube"], "shop/mail", "the tube of a put")
@@ -69,7 +73,9 @@ def each_change_names_its_author(options):
     listeners = ["--namespace", f"shop={shop}", "--namespace", f"blog={blog}"]
     with Cluster(options, "audit", tls=True, proxy_args=listeners) as c, Client(shop) as client:
         wait_for_level(c)
-        for words in ["team", "ci", "--namespace=shop"], ["viewer", "vera", "--namespace=shop"], ["operator", "alice"]:
+        c.tool(*manual.block("docs/operations/namespaces.md#give-a-team-its-own-key").text.replace(
+            "prod", str(c.tls.ca)).replace("shop-ci", "ci").split()[1:])
+        for words in ["viewer", "vera", "--namespace=shop"], ["operator", "alice"]:
             c.tool("cluster", "bundle", "--dir", c.tls.ca, *words)
         for words in ["team", "all"], ["proxy", "p", "--namespace=shop"], ["team", "ci", "--namespace=blog"]:
             c.tool("cluster", "bundle", "--dir", c.tls.ca, *words, code=2)
@@ -92,7 +98,8 @@ def each_change_names_its_author(options):
         team("delete", jobs[2], code=1)
         team("delete", jobs[2], "--force")
         equal(team.json("clear", "mail", "--yes"), {"deleted": 2}, "the clear")
-        equal(sorted(actions(c, "/team/ci")), ["bury"] * 2 + ["delete"] * 2 + ["kick"] * 2 + ["pause"], "the team's lines")
+        equal(sorted(actions(c, "/team/ci")), ["bury"] * 2 + ["delete"] * 2 + ["kick"] * 2 + ["pause"],
+              "the team's lines")
 
         alice("delete", client.put(b"x"))
         alice("policy", "set", "mail", "expire=1d")
@@ -110,10 +117,12 @@ def an_earlier_release_is_not_asked(options):
         equal(c.tool("tubes", "--namespace", "shop", "--timeout", "1s", code=1).stdout, "", "the tubes")
         for role in "team", "viewer":
             c.tool("cluster", "bundle", "--dir", c.tls.ca, role, role, "--namespace", "shop")
-            equal(c.tool("tubes", "--timeout", "1s", identity=c.tls.bundle(role), code=1).stdout, "", f"a {role}'s tubes")
+            equal(c.tool("tubes", "--timeout", "1s", identity=c.tls.bundle(role), code=1).stdout, "",
+                  f"a {role}'s tubes")
         check(c.lines("n1", "tls.refused"), "the node has not refused the bundles")
         c.tool("delete", job, c.via_proxy)  # through the proxy, below feature level 7
 
 
 if __name__ == "__main__":
-    testing.main([the_same_files_serve_two_namespaces, each_change_names_its_author, an_earlier_release_is_not_asked])
+    testing.main([the_same_files_serve_two_namespaces, each_change_names_its_author, an_earlier_release_is_not_asked,
+                  manual.check_all_run])

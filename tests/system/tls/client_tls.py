@@ -19,8 +19,9 @@ def certificate(folder, name, issuer=None):
     """The files of a certificate, self-signed unless it has an issuer, and of its key."""
     cert, key = folder / f"{name}.crt", folder / f"{name}.key"
     signer = ["-CA", issuer[0], "-CAkey", issuer[1]] if issuer else []
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", f"/CN={name}",
-                    "-addext", "subjectAltName=DNS:queue", "-out", cert, "-keyout", key, *signer], check=True, capture_output=True)
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
+                    "-subj", f"/CN={name}", "-addext", "subjectAltName=DNS:queue", "-out", cert, "-keyout", key,
+                    *signer], check=True, capture_output=True)
     return cert, key
 
 
@@ -90,7 +91,8 @@ def an_expiry_and_a_renewal_without_a_signal(options):
             return connection.getresponse().read().decode()
 
         address, (ca, key) = free_address(), certificate(proxy.dir, "ca")
-        subprocess.run(["openssl", "x509", "-in", ca, "-key", key, "-days", "0", "-out", proxy.dir / "expired"], check=True)
+        subprocess.run(["openssl", "x509", "-in", ca, "-key", key, "-days", "0", "-out", proxy.dir / "expired"],
+                       check=True)
         link = proxy.dir / "link"
         link.symlink_to("expired")
         add_tls(proxy, client_tls_ca=link, http=address)
