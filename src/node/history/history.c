@@ -12,6 +12,7 @@
 
 /* Events wait this long, so that most jobs are written only once. */
 #define TICK_MS 200
+/* Events wait as long, so that most jobs end within one batch and are written only once. */
 #define UPKEEP_MS 1000
 /* A task that takes longer has hung, and calls must not wait for it. */
 #define HUNG_MS 3000
@@ -249,8 +250,7 @@ static void on_tick(uv_timer_t *timer)
     uint64_t now_ms = uv_now(h->loop);
     if (h->is_busy && now_ms - h->started_ms >= HUNG_MS) {
         fail_calls(h, "its history does not respond");
-    } else if (h->n_calls > 0 ||
-               (h->is_needed && (cb_buf_len(&h->batch) > 0 || now_ms >= h->upkeep_ms))) {
+    } else if (h->n_calls > 0 || (h->is_needed && now_ms >= h->upkeep_ms)) {
         start_task(h);
     }
 }
