@@ -299,6 +299,20 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples: []
+  - name: only the namespace whose cap refuses puts raises an alert, and it ends
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x30' }
+      - { series: 'coolbeans_namespace_puts_refused_total{job="c",instance="n1",ns="blog"}', values: '0 0 7x28' }
+      - { series: 'coolbeans_namespace_puts_refused_total{job="c",instance="n1",ns="shop"}', values: '3x30' }
+    promql_expr_test:
+      - expr: count by (alertname, ns) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansNamespaceFull",ns="blog"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: []
   - name: schedules raise alerts after an outage and while they are blocked, but not for a single skip
     interval: 1m
     input_series:

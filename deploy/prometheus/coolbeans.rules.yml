@@ -145,6 +145,15 @@ groups:
           summary: "Jobs of {{ $labels.pattern }} have no group, so they run in any order"
           description: "Their bodies lack the field of the key 'group'. Compare 'coolbeans policy show TUBE' with 'coolbeans jobs TUBE'."
           runbook: TROUBLESHOOTING.md#jobs-have-no-group
+      - alert: CoolbeansNamespaceFull
+        expr: >-
+          max by (job, ns) (increase(coolbeans_namespace_puts_refused_total[10m])
+          and on (job, instance) coolbeans_serving == 1) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The namespace {{ $labels.ns }} is at a cap, which refuses its puts"
+          description: "'coolbeans namespace list' shows its usage and its caps."
+          runbook: TROUBLESHOOTING.md#a-namespace-refuses-a-client
       - alert: CoolbeansLeaderChangesOften
         expr: max by (job) (increase(coolbeans_elections_total[15m])) > 5
         labels: { severity: warning }

@@ -61,47 +61,6 @@ static void define(struct model *m, const struct cb_schedule *d, struct cb_span 
     s->progress.revision = ++m->schedule_revision;
 }
 
-static uint64_t size_in(const struct model *m,
-                        const struct model_tube *first,
-                        enum jsm_limit limit,
-                        struct cb_span tube,
-                        size_t len)
-{
-    return tube.len == 0 || model_namespace_of(m, tube) != first ? 0
-           : limit == JSM_LIMIT_SCHEDULES                        ? 1
-                                                                 : len;
-}
-
-static bool grows_large(const struct model *m,
-                        const struct model_tube *first,
-                        enum jsm_limit limit,
-                        struct cb_span changes)
-{
-    uint64_t before = 0;
-    for (const struct model_schedule *s = m->schedules;
-         s != NULL && s < m->schedules + m->n_schedules; s++) {
-        before += size_in(m, first, limit, s->definition.tube, s->bytes.len);
-    }
-    uint64_t after = before;
-    for (struct cb_schedule d; changes.len > 0;) {
-        size_t len = cb_schedule_take(&changes, &d).len;
-        const struct model_schedule *old = model_schedule(m, d.name);
-        after += size_in(m, first, limit, d.tube, len);
-        after -= old != NULL ? size_in(m, first, limit, old->definition.tube, old->bytes.len) : 0;
-    }
-    return after > before && model_is_large(after, m->bounds.max[limit]);
-}
-
-static bool exceeds(const struct model *m, enum jsm_limit limit, struct cb_span changes, uint64_t n)
-{
-    bool has_large = grows_large(m, NULL, limit, changes);
-    for (uint32_t i = 0; i < m->n_tubes; i++) {
-        has_large |= m->tubes[i]->is_namespace && grows_large(m, m->tubes[i], limit, changes);
-    }
-    return model_exceeds(m, limit, n) ||
-           (has_large && model_is_crowded(m, n, m->bounds.max[limit]));
-}
-
 static struct cb_reply set(struct model *m, const struct cb_command *q)
 {
     struct cb_schedule d;
@@ -127,8 +86,8 @@ static struct cb_reply set(struct model *m, const struct cb_command *q)
         }
     }
     if ((m->short_of_space && full.id > before) ||
-        exceeds(m, JSM_LIMIT_SCHEDULES, q->body, full.count) ||
-        exceeds(m, JSM_LIMIT_SCHEDULE_BYTES, q->body, full.id)) {
+        model_exceeds(m, JSM_LIMIT_SCHEDULES, full.count) ||
+        model_exceeds(m, JSM_LIMIT_SCHEDULE_BYTES, full.id)) {
         return full;
     }
     for (struct cb_span rest = q->body; rest.len > 0;) {

@@ -259,7 +259,7 @@ static void check_share(struct check *c, const struct jsm_namespace *ns)
             n_windows++;
         }
     }
-    CHECK(c, memcmp(&n, &ns->counts, sizeof(n)) == 0 && (ns->held_before | ns->held_after) == 0);
+    CHECK(c, memcmp(&n, &ns->counts, sizeof(n)) == 0);
     CHECK(c, n_remembered == ns->n_remembered && n_windows == ns->windows_by_size.len);
     if (n_windows > 0) {
         CHECK(c, check_heap_has(&c->m->windows->by_namespace, &ns->window_node));

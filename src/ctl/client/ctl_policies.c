@@ -148,10 +148,7 @@ bool ctl_policies_change(struct ctl_leader *l, struct ctl_policy_change *c)
         if (reply.id == command.position) {
             cb_buf_append_str(
                 ctl_leader_error(l),
-                reply.count != 0
-                    ? "the cluster's remaining policies are kept for namespaces that have few; "
-                      "remove some first"
-                    : "the leader refuses these policies; use the coolbeans tool of its release");
+                "the leader refuses these policies; use the coolbeans tool of its release");
             return false;
         }
     }

@@ -20,8 +20,8 @@
 #define CTL_NO_TUBE "there is no tube %s; 'coolbeans tubes' lists the tubes"
 #define CTL_NO_JOB "there is no job %" PRIu64
 #define CTL_PAUSE_IS_FULL                                                                          \
-    "cannot pause the empty tube %s: the cluster is full, or at its limit of tubes; see "          \
-    "'coolbeans status'"
+    "cannot pause the empty tube %s: the cluster is full, or it or the namespace is at its limit " \
+    "of tubes; see 'coolbeans status' and 'coolbeans namespace list'"
 #define CTL_PAUSE_WARNING                                                                          \
     "the tube had neither jobs nor clients; check its name with 'coolbeans tubes'"
 

@@ -162,8 +162,8 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
     } refusals[] = {
         {"JOB_TOO_BIG", "the body is larger than the proxy's -z allows"},
         {"DRAINING", "the proxy is draining; use another one"},
-        {"OUT_OF_MEMORY", "the cluster, the namespace or the tube is full; see 'coolbeans status' "
-                          "and 'coolbeans policy list'"},
+        {"OUT_OF_MEMORY", "the cluster, the namespace or the tube is full; see 'coolbeans status', "
+                          "'coolbeans namespace list' and 'coolbeans policy list'"},
     };
     struct cb_buf put = CB_BUF_NULL;
     cb_buf_printf(&put, "put %" PRIu64 " %" PRIu64 " %" PRIu64 " %zu\r\n", job->priority,

@@ -17,8 +17,9 @@ static void add(void *data, const struct wire_job_row *job)
     }
     if (ctl_redrive_applies(job)) {
         ctl_batch_add(&r->jobs, job);
-    } else if (job->condition == CB_CONDITION_FAILED) {
-        r->of_symfony++;
+    } else if (job->condition == CB_CONDITION_FAILED && job->origin.len == 0) {
+        bool is_outside = r->is_in_namespace && job->cause != CB_CAUSE_EXCEPTION;
+        *(is_outside ? &r->from_outside : &r->of_symfony) += 1;
     }
 }
 
@@ -32,6 +33,7 @@ bool ctl_redrive_list(struct ctl_redrive *r,
     ctl_redrive_fini(r);
     (void)snprintf(r->tube, sizeof(r->tube), "%s", tube);
     (void)snprintf(r->origin, sizeof(r->origin), "%s", origin != NULL ? origin : "");
+    r->is_in_namespace = q->targets->ns != NULL;
     q->adds_errors = filter->grep != NULL; /* so that it selects what `jobs --failed` lists */
     bool ok = ctl_queue_tube(q, tube, &row, &r->below_id) &&
               ctl_queue_select(q, ctl_queue_query(tube), filter, r->below_id, add, r);

@@ -14,7 +14,9 @@ struct ctl_redrive {
     char tube[CB_TUBE_NAME_MAX + 1];
     char origin[CB_TUBE_NAME_MAX + 1]; /* "": any */
     uint64_t below_id;                 /* all listed jobs have a lower id */
-    uint64_t of_symfony; /* failed jobs that were not listed, since only Symfony can retry them */
+    uint64_t of_symfony;   /* failed jobs that were not listed, since only Symfony can retry them */
+    uint64_t from_outside; /* the same for dead letters whose origin a namespace cannot see */
+    bool is_in_namespace;
     struct ctl_batch jobs;
 };
 

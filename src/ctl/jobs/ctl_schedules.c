@@ -158,10 +158,6 @@ static void explain_full(const struct cb_reply *reply, struct cb_buf *error)
                       "the cluster would have %" PRIu64 " schedules of %" PRIu64
                       " bytes, but it holds at most %d of %" PRIu64 " bytes; remove some first",
                       reply->count, reply->id, CB_SCHEDULES_MAX, (uint64_t)CB_SCHEDULE_BYTES_MAX);
-    } else if (reply->count > CB_SCHEDULES_MAX - CB_SCHEDULES_MAX / CB_RESERVED_PARTS ||
-               reply->id > CB_SCHEDULE_BYTES_MAX - CB_SCHEDULE_BYTES_MAX / CB_RESERVED_PARTS) {
-        cb_buf_append_str(error, "the cluster's remaining schedules are kept for namespaces that "
-                                 "have few, or it is full; remove some, or see 'coolbeans status'");
     } else {
         cb_buf_append_str(
             error, "the cluster is full (OUT_OF_MEMORY); 'coolbeans status' names the cause");

@@ -3,13 +3,29 @@
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
 #include "common/base/cb_sort.h"
+#include "node/jsm/jsm_namespace.h"
 
 #define FORBIDDEN "this concerns the whole cluster, and cannot be done in a namespace"
+#define KEPT(table)                                                                                \
+    "the cluster's remaining " table " are kept for namespaces that have few; remove some first"
 
 static bool fail(struct jobs_scope_call *call, const char *problem)
 {
     call->problem = problem;
     return false;
+}
+
+/* What a namespace holds of a shared table, before and after a change. */
+struct share {
+    uint64_t before, after;
+};
+
+/* The table has `total` now. The change names the table's version, so it applies to this state or
+ * not at all. */
+static bool must_yield(const struct jsm *m, struct share s, uint64_t total, uint64_t limit)
+{
+    return s.after > s.before &&
+           jsm_namespace_must_yield(m, s.after, total + s.after - s.before, limit);
 }
 
 /* ---- policies ---- */
@@ -109,6 +125,16 @@ static const char *check_policies(struct cb_span bytes)
                                      : NULL;
 }
 
+static const char *check_policy_share(const struct jsm *m, struct cb_span ns, uint32_t n)
+{
+    const struct cb_policies *now = jsm_read_policies(m);
+    struct share share = {.after = n};
+    for (uint32_t i = 0; i < now->n; i++) {
+        share.before += cb_namespace_contains(ns, now->all[i].pattern);
+    }
+    return must_yield(m, share, now->n, CB_POLICIES_MAX) ? KEPT("policies") : NULL;
+}
+
 static bool translate_policies(struct jobs_scope_call *call,
                                const struct jsm *m,
                                struct cb_span ns,
@@ -119,6 +145,7 @@ static bool translate_policies(struct jobs_scope_call *call,
                     : !merge_policies(&call->body, ns, &own, jsm_read_policies(m))
                         ? JOBS_SCOPE_TOO_LONG
                         : check_policies(cb_buf_span(&call->body));
+    call->problem = call->problem != NULL ? call->problem : check_policy_share(m, ns, own.n);
     cb_policies_fini(&own);
     c->body = cb_buf_span(&call->body);
     c->position = c->position > jsm_read_policies_version(m) ? UINT64_MAX : c->position;
@@ -209,6 +236,33 @@ static bool put_sorted(struct jobs_scope_call *call, struct cb_span list, uint32
            fail(call, "two of the names mean the same schedule");
 }
 
+/* The call's body has the changes, under their stored names. */
+static bool
+check_schedule_share(struct jobs_scope_call *call, const struct jsm *m, struct cb_span ns)
+{
+    uint32_t total = jsm_read_schedules(m)->n;
+    uint64_t total_bytes = 0;
+    struct share count = {0}, bytes = {0};
+    for (uint32_t i = 0; i < total; i++) {
+        const struct jsm_schedule_view *s = jsm_read_schedule(m, i);
+        total_bytes += s->bytes.len;
+        if (cb_namespace_contains(ns, s->definition.tube)) {
+            count.after = ++count.before;
+            bytes.after = bytes.before += s->bytes.len;
+        }
+    }
+    for (struct cb_span rest = cb_buf_span(&call->body); rest.len > 0;) {
+        struct cb_schedule change;
+        size_t len = cb_schedule_take(&rest, &change).len;
+        const struct jsm_schedule_view *old = find_schedule(m, change.name);
+        count.after = count.after + (change.tube.len > 0) - (old != NULL);
+        bytes.after += (change.tube.len > 0 ? len : 0) - (old != NULL ? old->bytes.len : 0);
+    }
+    return !(must_yield(m, count, total, CB_SCHEDULES_MAX) ||
+             must_yield(m, bytes, total_bytes, CB_SCHEDULE_BYTES_MAX)) ||
+           fail(call, KEPT("schedules"));
+}
+
 static bool translate_schedules(struct jobs_scope_call *call,
                                 const struct jsm *m,
                                 struct cb_span ns,
@@ -227,7 +281,7 @@ static bool translate_schedules(struct jobs_scope_call *call,
              find_stored_name(call, m, ns, &s.name);
         cb_schedule_put(&list, &s);
     }
-    ok = ok && put_sorted(call, cb_buf_span(&list), n);
+    ok = ok && put_sorted(call, cb_buf_span(&list), n) && check_schedule_share(call, m, ns);
     cb_buf_fini(&list);
     c->body = cb_buf_span(&call->body);
     c->position = c->position > jsm_read_schedules(m)->version ? UINT64_MAX : c->position;

@@ -36,10 +36,4 @@ struct jsm_namespace_usage jsm_namespace_usage_at(const struct jsm *m, uint32_t 
  * of `limit` may not grow to `total` for a namespace that would then have `held` of it. */
 bool jsm_namespace_must_yield(const struct jsm *m, uint64_t held, uint64_t total, uint64_t limit);
 
-/* Returns true if that rule refuses any namespace. */
-static inline bool jsm_namespaces_are_crowded(const struct jsm *m, uint64_t total, uint64_t limit)
-{
-    return jsm_namespace_must_yield(m, UINT64_MAX, total, limit);
-}
-
 #endif

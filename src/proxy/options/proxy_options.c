@@ -354,8 +354,9 @@ static bool check_client_tls(const struct proxy_options *o, struct cb_buf *error
         has_tls |= o->namespaces[i].is_tls;
     }
     if (!has_tls && (c->cert != NULL || c->key != NULL || c->ca != NULL)) {
-        cb_buf_append_str(error, "--client-tls-cert, -key and -ca protect only the addresses of "
-                                 "--listen-tls, and of --namespace with ,tls: give one");
+        cb_buf_append_str(error,
+                          "--client-tls-cert, -key and -ca protect only the addresses of "
+                          "--listen-tls, and of --namespace with ,tls: give one, or remove them");
         return false;
     }
     return true;

@@ -49,7 +49,10 @@ def the_same_files_serve_two_namespaces(options):
         equal(client.stats_job(job)["tube"], "shop-staging/failed", "the dead letter's tube")
         equal([(j["tube"], j["origin"]) for j in staging.json("jobs", "--failed")["jobs"]], [("failed", "mail")],
               "failed")
-        staging("redrive", "failed")
+        tool("policy", "set", "legacy", "max-attempts=1", "dead-letter=shop-staging/failed")
+        client.release(client.reserve_job(guest := int(tool.text("put", "legacy", "x")))[0])
+        check("operator" in staging("redrive", "failed").stderr, "no advice for a dead letter from outside")
+        equal(client.stats_job(guest)["tube"], "shop-staging/failed", "the tube of that dead letter")
         equal(client.stats_job(job)["tube"], "shop-staging/mail", "the tube after the redrive")
         staging("delete", job)
         until("the run", 30, lambda: staging.json("jobs", "--finished", "--schedule", "nightly")["jobs"])
@@ -62,6 +65,28 @@ def the_same_files_serve_two_namespaces(options):
             until("the job has run", 30, lambda: shop.json("show", job)["state"] == "finished")
         shop("schedule", "apply", "-", "--yes")
         equal(names(tool, "schedule"), ["shop-staging/nightly", "shop-staging/weekly"], "the other's schedules")
+
+
+def the_last_entries_are_for_small_namespaces(options):
+    def entries(kind, n, prefix=""):
+        line = "{0}p{1} max-jobs=1\n" if kind == "policy" else "{0}s{1} --every 1d --paused --tube {0}t x\n"
+        return "".join(line.format(prefix, i) for i in range(n)).encode()
+
+    with Cluster(options, "crowded", nodes=1) as c, Cluster(options, "restored", nodes=1) as new:
+        for cluster in c, new:
+            wait_for_level(cluster)
+            cluster.tool("namespace", "set", "shop", "max-jobs=9", cluster.via_nodes)
+        tool = c.tool.using(c.via_nodes, "--timeout=30s")
+        for kind, limit in ("policy", 4096), ("schedule", 10000):
+            large, small = limit // 8 * 7 + 2, -(-limit // 64)
+            tool(kind, "apply", "-", feed=entries(kind, large, "shop/"))
+            steps = ("shop", large + 1, 1), ("shop", large - 1, 0), ("blog", small + 1, 1), ("blog", small, 0)
+            for name, n, code in steps:
+                tool(kind, "apply", "-", "--yes", "--namespace", name, feed=entries(kind, n), code=code)
+        tool("backup", file := c.dir / "backup")
+        new.tool("restore", file, "--timeout=30s", new.via_nodes)
+        for kind in "policy", "schedule":
+            check(names(new.tool.using(new.via_nodes), kind) == names(tool, kind), f"a {kind} was not restored")
 
 
 def actions(c, who):
@@ -124,5 +149,5 @@ def an_earlier_release_is_not_asked(options):
 
 
 if __name__ == "__main__":
-    testing.main([the_same_files_serve_two_namespaces, each_change_names_its_author, an_earlier_release_is_not_asked,
-                  manual.check_all_run])
+    testing.main([the_same_files_serve_two_namespaces, the_last_entries_are_for_small_namespaces,
+                  each_change_names_its_author, an_earlier_release_is_not_asked, manual.check_all_run])

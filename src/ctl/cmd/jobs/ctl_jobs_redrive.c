@@ -124,6 +124,13 @@ static enum cli_exit run_redrive(struct cli *cli)
             " failed message%s of Symfony Messenger; run 'bin/console messenger:failed:retry'.\n",
             r->redrive.of_symfony, ctl_text_plural(r->redrive.of_symfony));
     }
+    if (r->redrive.from_outside > 0) {
+        cli_flush(cli);
+        fprintf(stderr,
+                "Skipped %" PRIu64 " dead letter%s from outside the namespace, which only an "
+                "operator can redrive.\n",
+                r->redrive.from_outside, ctl_text_plural(r->redrive.from_outside));
+    }
     if (n < r->redrive.jobs.count) {
         cli_flush(cli);
         fprintf(stderr, "The other %" PRIu64 " were reserved, deleted or redriven meanwhile.\n",

@@ -23,8 +23,8 @@ struct jsm_namespace {
         uint64_t conns, watches; /* by the tubes that they use and watch */
         uint64_t tubes_by_use[JSM_USE_NONE];
     } counts;
-    uint64_t held_before, held_after; /* of the change that is being checked; otherwise 0 */
-    uint64_t puts_refused;            /* not replicated */
+
+    uint64_t puts_refused; /* not replicated */
 
     /* window.c */
     struct cb_heap windows_by_size;
@@ -87,11 +87,5 @@ void jsm_namespace_count_clients(const struct jsm_tube *t, int users, int watche
 /* These apply jsm_namespace_must_yield to one more, and count a refusal as a hit of the limit. */
 bool jsm_namespace_may_take_watch(const struct jsm_tube *used, uint64_t limit);
 bool jsm_namespace_may_take_tube(struct jsm *m, const struct jsm_namespace *ns);
-
-/* For a change of many entries of a table: adds what an entry for that tube holds before and after
- * the change. */
-void jsm_namespaces_propose(struct jsm *m, struct cb_span tube, uint64_t before, uint64_t after);
-/* Returns false if a namespace would grow although it must yield. Forgets the proposal. */
-bool jsm_namespaces_accept(struct jsm *m, uint64_t total, uint64_t limit);
 
 #endif

@@ -121,25 +121,6 @@ bool jsm_namespace_may_take_tube(struct jsm *m, const struct jsm_namespace *ns)
     return !yields;
 }
 
-void jsm_namespaces_propose(struct jsm *m, struct cb_span tube, uint64_t before, uint64_t after)
-{
-    struct jsm_namespace *ns = jsm_namespace_for(m, tube);
-    ns->held_before += before;
-    ns->held_after += after;
-}
-
-bool jsm_namespaces_accept(struct jsm *m, uint64_t total, uint64_t limit)
-{
-    bool is_accepted = true;
-    for (uint32_t i = 0; i <= m->namespaces->n_open; i++) {
-        struct jsm_namespace *ns = namespace_at(m, i);
-        is_accepted &= ns->held_after <= ns->held_before ||
-                       !jsm_namespace_must_yield(m, ns->held_after, total, limit);
-        ns->held_before = ns->held_after = 0;
-    }
-    return is_accepted;
-}
-
 /* ---- reads ---- */
 
 uint32_t jsm_namespace_usage_count(const struct jsm *m)

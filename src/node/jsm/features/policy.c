@@ -1,6 +1,5 @@
 #include "node/jsm/features/policy.h"
 
-#include "node/jsm/features/namespace.h"
 #include "node/jsm/jsm_seed.h"
 #include "node/jsm/seam/seam.h"
 
@@ -112,21 +111,6 @@ static void reassign_tubes(struct jsm *m,
     cb_free(successors);
 }
 
-static bool do_namespaces_accept(struct jsm *m, const struct cb_policies *to)
-{
-    const struct cb_policies *from = &m->policies->set;
-    if (!jsm_namespaces_are_crowded(m, to->n, CB_POLICIES_MAX)) {
-        return true;
-    }
-    for (uint32_t i = 0; i < from->n; i++) {
-        jsm_namespaces_propose(m, from->all[i].pattern, 1, 0);
-    }
-    for (uint32_t i = 0; i < to->n; i++) {
-        jsm_namespaces_propose(m, to->all[i].pattern, 0, 1);
-    }
-    return jsm_namespaces_accept(m, to->n, CB_POLICIES_MAX);
-}
-
 struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
 {
     struct jsm_policies *p = m->policies;
@@ -138,10 +122,6 @@ struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
         cb_policies_level(&set) > m->level) {
         cb_policies_fini(&set);
         return (struct cb_reply){.code = CB_REPLY_REFUSED, .id = p->version};
-    }
-    if (!do_namespaces_accept(m, &set)) { /* earlier tools would take FULL for a success */
-        cb_policies_fini(&set);
-        return (struct cb_reply){.code = CB_REPLY_REFUSED, .id = p->version, .count = 1};
     }
     struct jsm_policy_counts *counts = carry_counts(m, &set);
     jsm_on_policies_changing(m, &set);

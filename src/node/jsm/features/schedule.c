@@ -2,7 +2,6 @@
 
 #include "node/jsm/features/capacity.h"
 #include "node/jsm/features/event.h"
-#include "node/jsm/features/namespace.h"
 
 #define SLOT_SIZE sizeof(struct jsm_schedule *)
 
@@ -159,40 +158,6 @@ static void merge(struct jsm *m, struct cb_span changes, uint32_t cap)
     t->view.n = t->cap = cap;
 }
 
-static uint64_t size_in(enum jsm_limit limit, struct cb_span bytes)
-{
-    return limit == JSM_LIMIT_SCHEDULE_BYTES ? bytes.len : 1;
-}
-
-/* Returns true if the changes, after which the table has `total`, break that limit. */
-static bool exceeds(struct jsm *m, enum jsm_limit limit, struct cb_span changes, uint64_t total)
-{
-    if (jsm_exceeds(m, limit, total)) {
-        return true;
-    }
-    if (!jsm_namespaces_are_crowded(m, total, m->limit_now[limit])) {
-        return false;
-    }
-    for (uint32_t i = 0; i < m->schedules->view.n; i++) {
-        const struct jsm_schedule_view *s = &m->schedules->all[i]->view;
-        uint64_t size = size_in(limit, s->bytes);
-        jsm_namespaces_propose(m, s->definition.tube, size, size);
-    }
-    while (changes.len > 0) {
-        struct cb_schedule change;
-        uint64_t size = size_in(limit, cb_schedule_take(&changes, &change));
-        const struct jsm_schedule *old = find(m, change.name);
-        jsm_namespaces_propose(m, change.tube, 0, change.tube.len > 0 ? size : 0);
-        if (old != NULL) {
-            jsm_namespaces_propose(m, old->view.definition.tube, 0,
-                                   -size_in(limit, old->view.bytes));
-        }
-    }
-    bool is_accepted = jsm_namespaces_accept(m, total, m->limit_now[limit]);
-    m->limit_hits[limit] += !is_accepted;
-    return !is_accepted;
-}
-
 struct cb_reply jsm_schedules_set(struct jsm *m, const struct cb_command *cmd)
 {
     struct jsm_schedules *t = m->schedules;
@@ -209,9 +174,8 @@ struct cb_reply jsm_schedules_set(struct jsm *m, const struct cb_command *cmd)
         n = n + (change.tube.len > 0) - (old != NULL);
         bytes = bytes + (change.tube.len > 0 ? len : 0) - (old != NULL ? old->view.bytes.len : 0);
     }
-    if ((jsm_is_short_of_space(m) && bytes > t->bytes) ||
-        exceeds(m, JSM_LIMIT_SCHEDULES, cmd->body, n) ||
-        exceeds(m, JSM_LIMIT_SCHEDULE_BYTES, cmd->body, bytes)) {
+    if ((jsm_is_short_of_space(m) && bytes > t->bytes) || jsm_exceeds(m, JSM_LIMIT_SCHEDULES, n) ||
+        jsm_exceeds(m, JSM_LIMIT_SCHEDULE_BYTES, bytes)) {
         return (struct cb_reply){.code = CB_REPLY_FULL, .id = bytes, .count = n};
     }
     merge(m, cmd->body, n);

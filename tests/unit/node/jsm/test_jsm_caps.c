@@ -4,9 +4,7 @@
 #include <stdio.h>
 
 #include "common/base/cb_caps.h"
-#include "common/base/cb_schedule.h"
 #include "node/jsm/jsm_namespace.h"
-#include "node/jsm/jsm_schedule.h"
 
 #define BOTH (CB_CAPS_JOBS | CB_CAPS_BYTES)
 
@@ -154,62 +152,6 @@ static void the_last_watches_are_for_small_namespaces(CB_UNUSED void **state)
         "d2> watch shop/new => OUT_OF_MEMORY; d3> close; d2> watch shop/new => WATCHING 21");
 }
 
-static struct cb_reply set_policies(int in_blog, int in_shop)
-{
-    struct cb_buf bytes = CB_BUF_NULL;
-    char pattern[32];
-    for (int i = 0; i < in_blog + in_shop; i++) {
-        (void)snprintf(pattern, sizeof(pattern), "%s/%05d", i < in_blog ? "blog" : "shop", i);
-        cb_policy_encode(&bytes, POLICY_OF(pattern, KEY(MAX_JOBS) = N(1)));
-    }
-    const struct cb_reply reply =
-        operate(s, (struct cb_command){.op = CB_OP_POLICIES_SET,
-                                       .position = jsm_read_policies_version(jsm_script_machine(s)),
-                                       .body = cb_buf_span(&bytes)});
-    cb_buf_fini(&bytes);
-    return reply;
-}
-
-static void the_last_policies_are_for_small_namespaces(CB_UNUSED void **state)
-{
-    enum { OPEN = CB_POLICIES_MAX / 8 * 7, SMALL = CB_POLICIES_MAX / 64 };
-    assert_int_equal(set_policies(0, OPEN + 9).code, CB_REPLY_DONE);
-    run("c1> namespace shop; c1> namespace blog");
-    assert_int_equal(set_policies(0, OPEN + 10).count, 1);
-    assert_int_equal(set_policies(SMALL, OPEN + 9).code, CB_REPLY_DONE);
-    assert_int_equal(set_policies(SMALL + 1, OPEN + 9).code, CB_REPLY_REFUSED);
-    assert_int_equal(set_policies(SMALL, OPEN + 8).code, CB_REPLY_DONE);
-    assert_int_equal(set_policies(0, OPEN).code, CB_REPLY_DONE);
-    assert_int_equal(set_policies(0, OPEN + 1).code, CB_REPLY_REFUSED);
-}
-
-static uint32_t set_schedule(char name, const char *tube)
-{
-    struct cb_buf bytes = CB_BUF_NULL;
-    cb_schedule_put(
-        &bytes, &(struct cb_schedule){
-                    .name = cb_span(&name, 1), .tube = cb_span_str(tube), .ttr = 1, .every_s = 60});
-    const struct cb_reply reply = operate(
-        s, (struct cb_command){.op = CB_OP_SCHEDULES_SET,
-                               .position = jsm_read_schedules(jsm_script_machine(s))->version,
-                               .body = cb_buf_span(&bytes)});
-    cb_buf_fini(&bytes);
-    return reply.code;
-}
-
-static void the_last_schedules_are_for_small_namespaces(CB_UNUSED void **state)
-{
-    limit(JSM_LIMIT_SCHEDULES, 16);
-    run("c1> namespace shop; c1> namespace blog");
-    for (char name = 'a'; name < 'a' + 14; name++) {
-        assert_int_equal(set_schedule(name, "shop/a"), CB_REPLY_DONE);
-    }
-    assert_int_equal(set_schedule('x', "shop/a"), CB_REPLY_FULL);
-    assert_int_equal(set_schedule('x', "blog/a"), CB_REPLY_DONE);
-    assert_int_equal(set_schedule('y', "blog/a"), CB_REPLY_FULL);
-    assert_int_equal(set_schedule('a', "shop/b"), CB_REPLY_DONE);
-}
-
 static void many_small_windows_do_not_displace_a_neighbor(CB_UNUSED void **state)
 {
     limit(JSM_LIMIT_REMEMBERED, 8);
@@ -232,8 +174,6 @@ int main(void)
         TEST(max_jobs_also_limits_the_paused_tubes, setup_with_reloads),
         TEST(the_last_tubes_are_for_small_namespaces, setup),
         TEST(the_last_watches_are_for_small_namespaces, setup),
-        TEST(the_last_policies_are_for_small_namespaces, setup),
-        TEST(the_last_schedules_are_for_small_namespaces, setup),
         TEST(many_small_windows_do_not_displace_a_neighbor, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
