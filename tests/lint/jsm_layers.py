@@ -49,7 +49,6 @@ USES = {
     "group": {"failure": "the cause of a delay shows that a job waits for its worker"},
     "namespace": {"failure": "a dead letter counts toward its origin"},
     "pause": {"capacity": "a pause can create a tube"},
-    "policy": {"namespace": "namespaces share the table of policies"},
     "restore": {"capacity": "a full cluster refuses a restored job", "pause": "a restored pause keeps its tube"},
     "retry": {
         "capacity": "a redrive can create a tube",
@@ -58,7 +57,6 @@ USES = {
     "schedule": {
         "capacity": "a run waits while its tube is full",
         "event": "a run's record names its schedule",
-        "namespace": "namespaces share the table",
     },
     "unique": {
         "capacity": "a put that replaces a job needs only the difference",

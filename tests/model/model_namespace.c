@@ -156,7 +156,8 @@ struct cb_reply model_set_caps(struct model *m, const struct cb_command *q)
                          .count = first != NULL ? first->max_bytes : 0};
     uint64_t jobs = (q->count & CB_CAPS_JOBS) != 0 ? q->id : r.id;
     uint64_t bytes = (q->count & CB_CAPS_BYTES) != 0 ? q->position : r.count;
-    if (jobs == r.id && bytes == r.count) {
+    if (jobs == r.id && bytes == r.count &&
+        (q->count != CB_CAPS_OPEN || (first != NULL && first->is_namespace))) {
         r.code = CB_REPLY_REPEATED;
     } else if ((q->count & CB_CAPS_IF_NONE) != 0 && (r.id != 0 || r.count != 0)) {
         r.code = CB_REPLY_REFUSED;

@@ -12,6 +12,7 @@
 
 /* The flags of the operation. It leaves a cap whose flag is missing as it is. */
 enum {
+    CB_CAPS_OPEN = 0, /* without flags, it only opens the namespace */
     CB_CAPS_JOBS = 1,
     CB_CAPS_BYTES = 2,
     CB_CAPS_IF_NONE = 4, /* the operation is refused if the namespace has other caps */

@@ -467,10 +467,11 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
     }
     /* The nodes refuse a viewer's changes, but a proxy's port serves anyone who reaches it. */
     if (c->effect != CLI_READS && (c->needs & CLI_ANY_ROLE) == 0 && ctl_installed_is_viewer()) {
-        cb_buf_printf(&cli->error,
-                      "%s has the role viewer, but this command needs an operator's certificate; "
-                      "name one in " CTL_IDENTITY_VARIABLE,
-                      r->identity.path.text);
+        cb_buf_printf(
+            &cli->error,
+            "%s has the role viewer, but this command needs an operator's certificate or a team's; "
+            "name one in " CTL_IDENTITY_VARIABLE,
+            r->identity.path.text);
         return NULL;
     }
     if (c->effect != CLI_READS) {

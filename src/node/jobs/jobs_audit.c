@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/base/cb_caps.h"
 #include "common/base/cb_policy.h"
 #include "common/base/cb_schedule.h"
 #include "common/base/cb_tube_name.h"
@@ -112,7 +113,8 @@ log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_comman
         cb_buf_printf(&line, " count=%" PRIu32, list.n);
     }
     put_field(&line, "targets", cb_buf_span(&list.text));
-    rpc_call_audit(call, actions[c->op], cb_buf_span(&line));
+    bool opens = c->op == CB_OP_NAMESPACE_CAPS && c->count == CB_CAPS_OPEN;
+    rpc_call_audit(call, opens ? "load-namespace" : actions[c->op], cb_buf_span(&line));
     cb_buf_fini(&line);
     cb_buf_fini(&list.text);
 }

@@ -42,8 +42,10 @@ static void older_members(struct proxy_log *p, const char *node)
 static void forbidden(const char *ns, uint64_t number)
 {
     struct cb_span command = bs_word_name((enum bs_op)number);
-    cb_log(CB_LOG_WARN, "namespace.forbidden", "namespace=%s command=%.*s reply=UNKNOWN_COMMAND",
-           ns, (int)command.len, (const char *)command.ptr);
+    /* The tool asks every listener for its cluster. */
+    cb_log(number == BS_OP_CLUSTER ? CB_LOG_DEBUG : CB_LOG_WARN, "namespace.forbidden",
+           "namespace=%s command=%.*s reply=UNKNOWN_COMMAND", ns, (int)command.len,
+           (const char *)command.ptr);
 }
 
 void proxy_log_note(

@@ -82,6 +82,8 @@ def two_beanstalkds_move_in_and_one_is_restored(options):
             equal({job["state"] for job in jobs[ns].values() if job["tube"] == "default"},
                   {"ready", "delayed", "buried"}, "the states in `default`")
         c.follow("MIGRATION.md#move-a-beanstalkd-into-a-namespace")
+        usage = c.tool.json("namespace", "list", c.via_nodes)["namespaces"]
+        equal({row["name"]: row["jobs"] for row in usage if row["name"]}, {ns: len(jobs[ns]) for ns in jobs}, "usage")
         shop, blog, blog_ids = c.app("shop"), c.app("blog"), read_map(c.dir / "blog.ids")
         for ns, client, new_ids in ("shop", shop, {}), ("blog", blog, blog_ids):
             check_jobs(client, jobs[ns], new_ids, SETTINGS)

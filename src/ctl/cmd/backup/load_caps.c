@@ -24,6 +24,12 @@ bool load_caps(struct backup_run *r,
                struct cb_span list,
                bool is_repeated)
 {
+    /* Otherwise its jobs would count as outside until it has a client. */
+    const struct cb_command open = cb_caps_command(&(struct cb_caps){.ns = r->ns}, CB_CAPS_OPEN);
+    struct cb_reply reply;
+    if (r->ns.len > 0 && !ctl_admin_apply(leader, &open, 1, &reply)) {
+        return false;
+    }
     if (list.len == 0 || is_repeated || !load_caps_are_wanted(r)) {
         return true;
     }
@@ -37,7 +43,6 @@ bool load_caps(struct backup_run *r,
         }
         const struct cb_command command =
             cb_caps_command(&caps, CB_CAPS_JOBS | CB_CAPS_BYTES | CB_CAPS_IF_NONE);
-        struct cb_reply reply;
         if (!ctl_admin_apply(leader, &command, 1, &reply)) {
             return false;
         }

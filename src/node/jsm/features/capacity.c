@@ -139,7 +139,8 @@ struct cb_reply jsm_caps_set(struct jsm *m, const struct cb_command *cmd)
     const struct jsm_amount caps = {(cmd->count & CB_CAPS_JOBS) != 0 ? cmd->id : old.jobs,
                                     (cmd->count & CB_CAPS_BYTES) != 0 ? cmd->position : old.bytes};
     struct cb_reply reply = {.code = CB_REPLY_DONE, .id = old.jobs, .count = old.bytes};
-    if (caps.jobs == old.jobs && caps.bytes == old.bytes) {
+    bool opens = cmd->count == CB_CAPS_OPEN && jsm_namespace_find(m, cmd->tube) == NULL;
+    if (caps.jobs == old.jobs && caps.bytes == old.bytes && !opens) {
         reply.code = CB_REPLY_REPEATED;
     } else if ((cmd->count & CB_CAPS_IF_NONE) != 0 && (old.jobs | old.bytes) != 0) {
         reply.code = CB_REPLY_REFUSED;
