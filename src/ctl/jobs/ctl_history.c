@@ -254,11 +254,12 @@ void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, si
 bool ctl_history_may_lack_error(const struct ctl_history *h, const struct wire_job_row *job)
 {
     uint64_t now_ms = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_MS;
-    uint64_t failed_ms =
-        cb_excess(now_ms, job->cause_ago_ms != 0 ? job->cause_ago_ms : job->age_ms);
+    enum { MARGIN_MS = 1000 }; /* a text comes before its failure, and the row is a little old */
+    uint64_t ago_ms = job->cause_ago_ms != 0 ? job->cause_ago_ms : job->age_ms;
+    uint64_t sent_ms = cb_excess(now_ms, ago_ms + MARGIN_MS);
     return job->error.len == 0 && job->condition != CB_CONDITION_NONE &&
            job->cause != CB_CAUSE_EXCEPTION &&
-           (h->has_failed || failed_ms < h->page.complete_since_ms);
+           (h->has_failed || sent_ms < h->page.complete_since_ms);
 }
 
 static bool is_run_of(const struct wire_record *r, const char *schedule)

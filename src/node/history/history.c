@@ -98,6 +98,10 @@ static void take_batch(struct history *h, const struct jsm *m)
     t->from = h->from;
     t->batch = cb_buf_take(&h->batch);
     t->batch.end -= cb_buf_len(&t->batch) - h->complete_len;
+    if (!h->is_cut) {
+        /* Entries get no marks while there is nothing to record, which must not look like a gap. */
+        history_batch_add_mark(&t->batch, h->last);
+    }
     h->from = h->last;
     h->complete_len = 0;
     t->has_policies = h->has_new_policies && m != NULL;

@@ -127,6 +127,11 @@ def an_error_belongs_to_its_attempt(options):
     with Cluster(options, "attempts", nodes=1) as c, c.client() as worker:
         tool = c.tool.using(c.via_proxy)
         tool("tubes", "--namespace", "any", "--timeout", "30s")  # waits for feature level 7
+        worker.bury(silent := worker.reserve_job(worker.put(b"x"))[0])
+        for _ in range(3):  # the history is idle, and has missed nothing
+            equal(tool("jobs", "--failed", "--grep", "cause").stderr, "", "the notes before the first text")
+            tool("put", "other", "x")
+        worker.delete(silent)
         job = worker.put(b"x")
         worker.use("coolbeans.errors")
         worker.reserve_job(job)

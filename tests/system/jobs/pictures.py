@@ -14,6 +14,9 @@ from cbtest.ports import free_address
 
 TUBES = {"thumbnails": 40, "emails": 16, "search.index": 12, "webhooks": 8, "exports": 3}  # puts a round
 CLASSES = ["ResizeImage", "SendWelcome", "IndexProduct", "NotifyPartner", "ExportOrders"]  # in the order of TUBES
+ERRORS = ["ImagickException: unable to open image", "TransportException: 451 try again later",
+          "NoNodeAvailableException: no alive nodes", "ConnectException: connection timed out",
+          "QueryException: lock wait timeout exceeded"]
 SECRET = "0123456789abcdef"
 
 
@@ -26,7 +29,11 @@ def work(client, rounds):
                 client.put(laravel(rf"App\Jobs\{CLASSES[place]}"), delay=600 * (random.random() < 0.02))
             try:
                 for _ in range(rate * 4 // 5):
-                    job, dice = client.reserve(0)[0], random.random()
+                    (job, body), dice = client.reserve(0), random.random()
+                    if dice > 0.88:
+                        client.use("coolbeans.errors")
+                        error = next(text for name, text in zip(CLASSES, ERRORS) if name.encode() in body)
+                        client.put(f"error {job} {error}".encode())
                     if tube == "webhooks" and dice > 0.95:
                         client.bury(job)
                     elif dice > 0.88:
@@ -45,6 +52,7 @@ def main():
     options.out.mkdir(exist_ok=True)
     random.seed(1)
     with Cluster(options, "pictures") as cluster, Client(cluster.listen) as client, Browser() as page:
+        cluster.tool("tubes", "--namespace=any", "--timeout=30s", cluster.via_proxy)  # waits for feature level 7
         for tube in TUBES:
             cluster.tool("policy", "set", tube, "max-attempts=2", "dead-letter=failed", cluster.via_proxy)
         (secret := cluster.dir / "secret").write_text(SECRET)
