@@ -115,7 +115,7 @@ def it_survives_its_surroundings(options):
         client.kick(1)
         with working(c, "sleep 600 & echo $! >>started; exit 1", "--tries", 1):
             wait_until_gone(starts(c, 1))
-        until("a buried job", 30, lambda: count(client, "buried") == 1)
+            until("a buried job", 30, lambda: count(client, "buried") == 1)
         client.kick(1)
         (c.dir / "program").write_text("trap 'sleep 0.2; touch clean; exit' TERM; while :; do sleep 0.05; done")
         with working(c, "sh program; true", "--timeout", "1s", "--tries", 1):
