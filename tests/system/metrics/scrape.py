@@ -100,6 +100,7 @@ def block_a_group(c, client):
 def check_names(c):
     """A rule with a wrong name would be silent for ever. This cluster has no certificates."""
     c.tool("schedule", "set", "poll", "x", "--every=1s", "--overlap=skip", "--tube=slow", c.via_nodes)
+    c.tool("namespace", "set", "shop", "max-jobs=1000", c.via_nodes)
     until("a skipped run", 30, lambda: "coolbeans_schedule_behind{" in c.get(c.leader(), "/metrics")[1])
     told = {series.partition("{")[0] for name in DAEMONS for series in c.samples(name)}
     c.tool("schedule", "remove", "poll", c.via_nodes)

@@ -87,8 +87,11 @@ static enum cli_exit run_bundle(struct cli *cli)
     struct tls_identity rights = {0};
     if (!tls_identity_set_role(&rights, cb_span_str(cli->operands[0]),
                                cb_span_str(cli->ns != NULL ? cli->ns : ""))) {
-        return cli_usage(cli, "a bundle is for a node, proxy, operator, team or viewer; a team "
-                              "needs --namespace, and only a viewer may also have it");
+        cb_buf_printf(&cli->error,
+                      "a bundle is for a node, proxy, operator, viewer, or a team or viewer "
+                      "with --namespace, not '%s'%s",
+                      cli->operands[0], cli->ns != NULL ? " with --namespace" : " alone");
+        return CLI_USAGE;
     }
     if (!authority_open(a, &cli->error)) {
         return CLI_FAILED;
