@@ -59,7 +59,7 @@ static bool is_status(struct cb_span before, struct cb_span word)
 static bool is_in_word(struct cb_span line, size_t at)
 {
     bool joins = at + 1 < line.len && isalnum(line.ptr[at + 1]) &&
-                 memchr("-._+@", line.ptr[at], strlen("-._+@")) != NULL;
+                 (line.ptr[at] != '\0' && strchr("-._+@", line.ptr[at]) != NULL);
     return joins || (at < line.len && isalnum(line.ptr[at]));
 }
 
