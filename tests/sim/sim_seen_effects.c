@@ -46,8 +46,8 @@ static uint64_t *excuse_return(struct sim *s, const struct seen_tube *t, const s
     return NULL;
 }
 
-static uint64_t *
-excuse_late_effect(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+/* Returns the counter of the excuse for a run that went on after its job had returned, or NULL. */
+static uint64_t *excuse_run(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
 {
     uint64_t ttr_ns = t->ttr_s * CB_NS_PER_S;
     if (run->effect_ns + TTR_MARGIN_NS > run->at_ns + ttr_ns) {
@@ -59,7 +59,23 @@ excuse_late_effect(struct sim *s, const struct seen_tube *t, const struct seen_j
     if (!run->is_from_before_gap && run->effect_ns + TTR_MARGIN_NS > run->granted_ns + ttr_ns) {
         return &s->counters.p32_slow_reply;
     }
-    return excuse_return(s, t, run);
+    return NULL;
+}
+
+static uint64_t *
+excuse_late_effect(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+{
+    uint64_t *counter = excuse_run(s, t, run);
+    /* The job of a lost connection waits for any client's delete, so also for that of an earlier
+     * worker who overran. No server can tell the two apart. */
+    for (const struct seen_job *other = t->jobs;
+         other != NULL && counter == NULL && run->has_lost_conn; other = other->next) {
+        if (other->id == run->id && other->at_ns < run->at_ns && other->effect_ns != 0 &&
+            other->effect_ns < run->effect_ns) {
+            counter = excuse_run(s, t, other);
+        }
+    }
+    return counter != NULL ? counter : excuse_return(s, t, run);
 }
 
 static void check_order(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
