@@ -75,8 +75,7 @@ struct cb_reply {
     uint32_t code;  /* enum cb_reply_code */
     uint64_t id;    /* RAISE_NEXT_ID: the next id; LEASE: the member; LOAD_JOB: the job;
                        POLICIES_SET: the version */
-    uint64_t count; /* LEASE: the seconds left; a refused LOAD_BEGIN: the cluster's jobs;
-                       a refused POLICIES_SET: 1 if the rest is kept for small namespaces */
+    uint64_t count; /* LEASE: the seconds left; a refused LOAD_BEGIN: the cluster's jobs */
     struct cb_progress progress; /* LOAD_FIND and LOAD_BEGIN */
 };
 

@@ -310,16 +310,6 @@ bool history_db_take_record(struct history_db *db, struct history_record *out)
     return true;
 }
 
-static bool has_error(const struct wire_record *f)
-{
-    for (uint32_t i = 0; i < f->n_steps; i++) {
-        if (f->steps[i].kind == CB_STEP_ERROR) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void history_db_write_record(struct history_db *db, const struct history_record *r)
 {
     const struct wire_record *f = &r->fields;
@@ -333,7 +323,7 @@ void history_db_write_record(struct history_db *db, const struct history_record 
                              stored);
     } else {
         (void)history_db_run(db, SQL_WRITE_OPEN, "nsnns", f->id, r->kept_in, r->share,
-                             (uint64_t)has_error(f), stored);
+                             (uint64_t)(wire_record_find(f, CB_STEP_ERROR) != NULL), stored);
     }
     history_db_charge(db, r->share, 1, (int64_t)stored.len);
 }

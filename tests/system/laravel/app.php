@@ -16,7 +16,7 @@ function hold(string $place): void
 {
     for ($isFirst = true; file_exists("hold-$place"); $isFirst = false) {
         $isFirst && note("held $place");
-        usleep(5000);
+        usleep(5000); // polls until the test removes the file
         clearstatcache();
     }
 }
