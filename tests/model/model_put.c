@@ -398,7 +398,7 @@ static void put_resendable(struct model *m, struct put *p, const struct cb_comma
                              .ttr = q->ttr,
                              .conn = p->conn,
                              .request = p->request};
-    bool is_first_alive = first == NULL || (first->conn != NULL && !first->conn->half_closed);
+    bool is_first_alive = first == NULL || first->conn != NULL;
     const struct model_resend *resend =
         may_be_late && is_first_alive ? find_early_resend(m, p, q) : NULL;
     if (resend != NULL && has_room) {

@@ -317,21 +317,28 @@ void model_note_recent(struct model *m,
          ((struct model_recent){put, c->session->id, c->order, is_unmatched, false}));
 }
 
-struct model_resend *
-model_find_resend(struct model *m, const struct model_conn *c, const struct cb_command *q)
+static struct model_resend *
+most_doubtful(struct model *m, struct cb_span tube, const struct cb_command *q)
 {
     struct model_resend *best = NULL;
     for (uint32_t i = 0; i < m->n_resends; i++) {
         struct model_resend *r = &m->resends[i];
-        if (r->is_tracked && is_equal(r, model_span(c->used->name), q) &&
+        if (r->is_tracked && is_equal(r, tube, q) &&
             doubt_of(r) > (best != NULL ? doubt_of(best) : 0)) {
             best = r;
         }
     }
     if (best != NULL && !is_valid(m, best)) {
         model_forget(m, best);
-        return model_find_resend(m, c, q);
+        return most_doubtful(m, tube, q);
     }
+    return best;
+}
+
+struct model_resend *
+model_find_resend(struct model *m, const struct model_conn *c, const struct cb_command *q)
+{
+    struct model_resend *best = most_doubtful(m, model_span(c->used->name), q);
     if (best == NULL || best->conn == c ||
         (doubt_of(best) == 1 && best->conn->session == c->session)) {
         return NULL;
@@ -423,12 +430,28 @@ void model_stand_by_late(struct model *m,
     m->n_late_puts++;
 }
 
+static struct cb_command command_of(const struct model_resend *r)
+{
+    return (struct cb_command){
+        .pri = r->pri, .delay = r->delay, .ttr = r->ttr, .body = model_span(r->body)};
+}
+
+static void release_standby(struct model *m, struct model_standby *s)
+{
+    const struct cb_command q = command_of(&s->put);
+    struct model_resend *first =
+        s->is_late && s->put.conn != NULL ? most_doubtful(m, model_span(s->put.tube), &q) : NULL;
+    if (first != NULL) {
+        model_forget(m, first);
+    }
+    s->put.conn = NULL;
+    s->put.until = m->now;
+}
+
 void model_run_standby(struct model *m, struct model_standby *s)
 {
-    const struct cb_command q = {.pri = s->put.pri,
-                                 .delay = s->put.delay,
-                                 .ttr = s->put.ttr,
-                                 .body = model_span(s->put.body)};
+    release_standby(m, s);
+    const struct cb_command q = command_of(&s->put);
     struct model_tube *t = model_tube_make(m, model_span(s->put.tube));
     m->n_standbys_run++;
     m->kept_tube = t;
@@ -443,8 +466,7 @@ static void release_standbys(struct model *m, const struct model_conn *c, uint64
     for (uint32_t i = 0; i < m->n_standbys; i++) {
         struct model_resend *put = &m->standbys[i].put;
         if (put->conn == c && put->request < position) {
-            put->conn = NULL;
-            put->until = m->now;
+            release_standby(m, &m->standbys[i]);
         }
     }
 }
@@ -464,8 +486,7 @@ void model_release_late(struct model *m, const struct model_conn *c)
     for (uint32_t i = 0; i < m->n_standbys; i++) {
         struct model_resend *put = &m->standbys[i].put;
         if (put->conn == c && m->standbys[i].is_late) {
-            put->conn = NULL;
-            put->until = m->now;
+            release_standby(m, &m->standbys[i]);
         }
     }
 }
@@ -483,8 +504,7 @@ void model_arrived(struct model *m, const struct model_conn *c, uint64_t positio
 
 static bool was_resent(struct model *m, const struct model_resend *r, bool has_session_ended)
 {
-    const struct cb_command q = {
-        .pri = r->pri, .delay = r->delay, .ttr = r->ttr, .body = model_span(r->body)};
+    const struct cb_command q = command_of(r);
     struct model_recent *later = find_recent(m, model_span(r->tube), &q);
     if (later == NULL || later->put.order < r->order) {
         return false;

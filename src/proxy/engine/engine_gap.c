@@ -1,9 +1,9 @@
 /* After a gap in its service, the proxy must not replay the past (ADR 26).
  *
- * A gap is a stall of this process, a restart, or a time without a leader. Meanwhile a producer may
- * have resent its put through another proxy, and a reservation may have ended. The proxy cannot
- * know either, so it marks such a put, and has such a reservation confirmed before it delivers the
- * job. */
+ * A gap is a stall of this process, a restart, or a time without a working leader. Meanwhile a
+ * producer may have resent its put through another proxy, and a reservation may have ended. The
+ * proxy cannot know either, so it marks such a put, and has such a reservation confirmed before it
+ * delivers the job. */
 #include "common/base/cb_math.h"
 #include "proxy/engine/engine_internal.h"
 
@@ -16,14 +16,30 @@
 /* How long a put may wait at the leader. */
 #define LEADER_QUEUE_NS CB_NS_PER_S
 
+/* Returns the time up to which the leader has served this proxy. A leader whose disk hangs still
+ * renews the lease, while puts wait here behind their clients' unanswered commands. */
+static uint64_t served_ns(const struct engine *e)
+{
+    uint64_t ns = e->link.lease_ns;
+    const struct cb_list *read = cb_list_first(&e->reads_sent);
+    if (read != NULL) {
+        ns = cb_min(ns, CB_CONTAINER(read, struct engine_read, link)->taken_ns);
+    }
+    uint64_t request_ns =
+        e->queue.len > 0 ? engine_queue_get(&e->queue, e->queue.first)->taken_ns : 0;
+    return request_ns != 0 ? cb_min(ns, request_ns) : ns;
+}
+
 void engine_gap_check(struct engine *e)
 {
     struct engine_gap *gap = &e->gap;
     if (e->now_ns > e->ticked_ns + STALL_NS) {
         gap->stale_request = e->last_sent;
     }
-    if (e->link.state != ENGINE_LINK_ATTACHED || e->now_ns > e->link.lease_ns + CB_SESSION_GAP_NS) {
-        gap->began_ns = e->now_ns > gap->backlog_until_ns ? e->link.lease_ns : gap->began_ns;
+    uint64_t since_ns = served_ns(e);
+    if (e->link.state != ENGINE_LINK_ATTACHED || e->now_ns > since_ns + CB_SESSION_GAP_NS) {
+        gap->began_ns =
+            e->now_ns > gap->backlog_until_ns ? since_ns : cb_min(gap->began_ns, since_ns);
         gap->backlog_until_ns = e->now_ns + BACKLOG_NS;
     }
 }

@@ -42,6 +42,7 @@ struct engine_read {
     struct wire_read wire;
     struct engine_client *client; /* NULL for an early note */
     struct engine_slot *slot;
+    uint64_t taken_ns;
     uint8_t name[];
 };
 

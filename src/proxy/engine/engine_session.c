@@ -86,6 +86,7 @@ struct engine_read *engine_read_add(struct engine_client *c, const struct wire_r
     }
     r->client = c;
     r->slot = NULL;
+    r->taken_ns = e->now_ns;
     cb_list_push_back(&e->reads_unsent, &r->link);
     cb_map_put(&e->by_read, r->wire.read, r);
     e->n_reads++;

@@ -178,6 +178,8 @@ bool jsm_resend_absorb(struct jsm_put *p,
 void jsm_resend_track(const struct jsm_put *p,
                       const uint8_t digest[CB_SHA256_SIZE],
                       const struct jsm_slow_workers *slow);
+/* Forgets one put that `put`, which names its tube, may repeat. */
+void jsm_resend_use_up(struct jsm *m, const struct cb_command *put);
 /* The client has the replies to its requests below `position`. */
 void jsm_resend_received(struct jsm_conn *c, uint64_t position);
 /* The client's host has those replies. They count as received unless the proxy reports a doubt. */

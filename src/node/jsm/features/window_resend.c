@@ -71,17 +71,16 @@ static void update_doubt(struct jsm *m, struct jsm_tracked *t)
     set_doubt(m, t, t->has_arrived ? DOUBT_NONE : doubt_of(t->conn));
 }
 
-static void compute_digest(const struct jsm_tube *t,
-                           const struct cb_command *put,
-                           uint8_t digest[CB_SHA256_SIZE])
+static void
+compute_digest(struct cb_span tube, const struct cb_command *put, uint8_t digest[CB_SHA256_SIZE])
 {
     enum { NUMBERS_SIZE = 3 * sizeof(uint32_t) };
     uint8_t label[NUMBERS_SIZE + CB_TUBE_NAME_MAX];
     cb_store_le(label, put->pri, sizeof(uint32_t));
     cb_store_le(label + sizeof(uint32_t), put->delay, sizeof(uint32_t));
     cb_store_le(label + 2 * sizeof(uint32_t), put->ttr, sizeof(uint32_t));
-    memcpy(label + NUMBERS_SIZE, t->name, t->name_len);
-    cb_sha256_labelled(cb_span(label, NUMBERS_SIZE + t->name_len), put->body, digest);
+    memcpy(label + NUMBERS_SIZE, tube.ptr, tube.len);
+    cb_sha256_labelled(cb_span(label, NUMBERS_SIZE + tube.len), put->body, digest);
 }
 
 /* The put of `c` proves that its own connection and its own proxy are alive. */
@@ -90,11 +89,10 @@ static bool may_have_failed(const struct jsm_tracked *t, const struct jsm_conn *
     return t->conn != c && (t->doubt != DOUBT_DETACHED || t->conn->session != c->session);
 }
 
-static struct jsm_tracked *find_first(const struct jsm_conn *c,
-                                      const uint8_t digest[CB_SHA256_SIZE])
+/* Returns the most doubtful valid candidate with this digest, or NULL. */
+static struct jsm_tracked *find_candidate(struct jsm *m, const uint8_t digest[CB_SHA256_SIZE])
 {
     enum { STALE_MAX = 256 }; /* limits the work of one put; purging removes the others */
-    struct jsm *m = c->session->machine;
     for (unsigned n = 0; n < STALE_MAX; n++) {
         const struct cb_heap *heap = cb_map_get(&m->windows->candidates, jsm_digest_slot(digest));
         if (heap == NULL) {
@@ -102,13 +100,30 @@ static struct jsm_tracked *find_first(const struct jsm_conn *c,
         }
         struct jsm_tracked *t = tracked_of(cb_heap_top(heap));
         if (jsm_remembered_is_valid(m, &t->put)) {
-            bool matches = memcmp(t->put.digest, digest, CB_SHA256_SIZE) == 0 &&
-                           may_have_failed(t, c) && jsm_remembered_absorbs(&t->put, c->used, c);
-            return matches ? t : NULL;
+            return memcmp(t->put.digest, digest, CB_SHA256_SIZE) == 0 ? t : NULL;
         }
         jsm_remembered_forget(m, &t->put);
     }
     return NULL;
+}
+
+static struct jsm_tracked *find_first(const struct jsm_conn *c,
+                                      const uint8_t digest[CB_SHA256_SIZE])
+{
+    struct jsm_tracked *t = find_candidate(c->session->machine, digest);
+    bool matches =
+        t != NULL && may_have_failed(t, c) && jsm_remembered_absorbs(&t->put, c->used, c);
+    return matches ? t : NULL;
+}
+
+void jsm_resend_use_up(struct jsm *m, const struct cb_command *put)
+{
+    uint8_t digest[CB_SHA256_SIZE];
+    compute_digest(put->tube, put, digest);
+    struct jsm_tracked *first = find_candidate(m, digest);
+    if (first != NULL) {
+        jsm_remembered_forget(m, &first->put);
+    }
 }
 
 static bool stands_by(const struct jsm_put *p, struct jsm_conn *c, uint64_t request)
@@ -149,11 +164,10 @@ bool jsm_resend_absorb(struct jsm_put *p,
     }
     /* An older proxy reports no receipt, so its crash would leave all of its puts in doubt. */
     p->awaits_receipt = p->command->op != CB_OP_PUT;
-    compute_digest(t, p->command, digest);
+    compute_digest(jsm_tube_name(t), p->command, digest);
     struct jsm_tracked *first = find_first(p->conn, digest);
-    /* A put whose proxy is merely detached may be the resend, and this one its original. */
-    if (may_be_late && (first == NULL || first->doubt == DOUBT_DETACHED) &&
-        absorb_late(p, digest)) {
+    /* A put that has not failed yet may be the resend, and this one its original. */
+    if (may_be_late && (first == NULL || first->conn != NULL) && absorb_late(p, digest)) {
         return true;
     }
     if (first == NULL || p->is_late) {

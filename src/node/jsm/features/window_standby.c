@@ -85,6 +85,9 @@ static void run_at(struct jsm *m, struct jsm_standby *s, uint64_t at_ns)
 static void release(struct jsm_standby *s)
 {
     struct jsm *m = s->conn->session->machine;
+    if (s->is_late) {
+        jsm_resend_use_up(m, &s->put); /* it may have been the resend after all */
+    }
     s->conn = NULL;
     cb_list_remove(&s->link);
     cb_list_push_back(&m->windows->released, &s->link);
@@ -141,6 +144,9 @@ void jsm_standbys_drop(struct jsm_conn *c)
 void jsm_standby_run(struct jsm *m, struct jsm_timer *timer)
 {
     struct jsm_standby *s = CB_CONTAINER(timer, struct jsm_standby, timer);
+    if (s->conn != NULL) {
+        release(s);
+    }
     (void)jsm_put_without_client(m, &s->put, JSM_PUT_ACKNOWLEDGED, s->seq);
     destroy(m, s);
 }

@@ -112,6 +112,22 @@ static void it_becomes_a_job_if_its_client_deletes_another(void **state)
     jsm_script_run(*state, RESENT_FIRST "c1> delete 1; c1> doubt; +0.1; tube default ready=1");
 }
 
+/* The producer closes its connection as soon as it has the reply, so the resend looks doubtful. */
+static void it_is_not_taken_for_the_resend_of_its_own_resend(void **state)
+{
+    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> half-close; c1> late 5 0 0 5 a => INSERTED 1\n"
+                           "d1> received; c1> doubt; c1> close; +1; tube default ready=1\n"
+                           "d2> tracked 0 0 5 a => INSERTED 2");
+}
+
+/* A client that half-closes gets its reply, so the late put may itself have been the resend. */
+static void it_uses_up_an_equal_put_if_it_becomes_a_job(void **state)
+{
+    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> half-close; c1> late 5 0 0 5 a => INSERTED 1\n"
+                           "d1> doubt; d1> close; c1> received; +0.1; tube default ready=2\n"
+                           "d2> tracked 0 0 5 a => INSERTED 3");
+}
+
 static void an_equal_put_from_before_the_gap_is_not_its_resend(void **state)
 {
     jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> received; +5\n"
@@ -182,6 +198,8 @@ int main(void)
         TEST(it_becomes_a_job_if_its_reply_arrives),
         TEST(it_becomes_a_job_if_nobody_can_tell),
         TEST(it_becomes_a_job_if_its_client_deletes_another),
+        TEST(it_is_not_taken_for_the_resend_of_its_own_resend),
+        TEST(it_uses_up_an_equal_put_if_it_becomes_a_job),
         TEST(an_equal_put_from_before_the_gap_is_not_its_resend),
         TEST(it_never_replaces_a_newer_body),
         TEST(recent_puts_are_forgotten),

@@ -119,6 +119,19 @@ static void without_a_gap_no_put_is_late(void **state)
     rig_sends(r, "PUT_TRACKED", "LATE");
 }
 
+/* The leader confirms messages while its disk hangs, so the lease shows no gap. */
+static void a_put_that_waited_behind_a_slow_reply_is_late(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "use mail\r\n" PUT);
+    rig_sends(r, "?1 c1", "PUT");
+    idle(r, 10000, 0);
+    r->clients[0].has_ended = true;
+    (void)rig_read_result(r, 1, true);
+    rig_deliver(r, r->last_seq, 0);
+    rig_sends(r, "PUT_LATE", "TRACKED");
+}
+
 static void a_put_is_judged_again_when_it_is_resent(void **state)
 {
     struct rig *r = *state;
@@ -272,6 +285,7 @@ int main(void)
         TEST(a_busy_producer_needs_no_such_report),
         TEST(after_a_stall_only_the_puts_of_ended_connections_are_late),
         TEST(without_a_gap_no_put_is_late),
+        TEST(a_put_that_waited_behind_a_slow_reply_is_late),
         TEST(a_put_is_judged_again_when_it_is_resent),
         TEST(a_late_put_whose_reply_arrived_before_a_reset_is_reported),
         TEST(a_slow_leader_withholds_nothing),
