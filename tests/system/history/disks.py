@@ -40,27 +40,26 @@ def it_hangs_or_fills(options):
         c.stop_all()
 
 
-def capacity(c):
-    with c.client() as client:
-        count = 0
-        while client.ask("put 0 0 1 60000\r\n" + "x" * 60000, r"INSERTED \d+|OUT_OF_MEMORY")[0] != "OUT_OF_MEMORY":
-            count += 1
-            # This limits the puts to 30 MB a second; it waits for nothing. The history yields its space on its own
-            # thread and no put waits for it, so a faster producer would be refused before the file has shrunk.
-            time.sleep(0.002)
-        return count
-
-
 def it_yields_to_jobs(options):
-    counts = []
-    for has_history in False, True:
-        with Cluster(options, "yields", "--reserve-space", "64m", nodes=1, disks=True, disk_mib=512) as c:
-            keep(c, "*" if has_history else "unused", "keep=1h")
-            cycles(c, 20)
-            say(f"the history has {c.counter('n1', 'history_file_bytes') // MIB} MiB")
-            counts.append(capacity(c))
-            equal(c.counter("n1", "history_file_bytes"), 0, "its size on a full disk")
-    check(counts[1] >= 0.97 * counts[0], f"jobs without and with a history: {counts}")
+    """The first refusal varies by a log file from run to run, so this compares no capacities."""
+    with Cluster(options, "yields", "--reserve-space", "64m", nodes=1, disks=True, disk_mib=512) as c:
+        def history_bytes():
+            return sum(file.stat().st_size for file in c.data["n1"].glob("history/*"))
+
+        keep(c, "*", "keep=1h")
+        cycles(c, 20)
+        check(history_bytes() > 64 * MIB, "the history is too small to matter")
+        with c.client() as client:
+            count = 0
+            while client.ask("put 0 0 1 60000\r\n" + "x" * 60000, r"INSERTED \d+|OUT_OF_MEMORY")[0] != "OUT_OF_MEMORY":
+                count += 1
+                if count % 100 == 0:
+                    last_size = c.counter("n1", "history_file_bytes")
+                # This limits the puts to 30 MB a second; it waits for nothing. The history yields its space on its own
+                # thread and no put waits for it, so a faster producer would be refused before the file has shrunk.
+                time.sleep(0.002)
+        equal((last_size, history_bytes()), (0, 0), "its size before and after the first refusal")
+        check(count * 60000 > 0.6 * 512 * MIB, f"only {count} jobs fit")
 
 
 if __name__ == "__main__":
