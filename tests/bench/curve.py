@@ -14,7 +14,8 @@ import statistics
 import rounds
 from cbtest import generator
 from cbtest.bundles import FleetBundles
-from cbtest.distance import slow_down_syncs, start_far_apart
+from cbtest.distance import start_far_apart
+from cbtest.slow_disks import slow_down_syncs
 from cbtest.testing import equal
 
 PROXIES, CLIENTS_EACH = 50, 16

@@ -27,7 +27,8 @@ import rounds
 import versus
 from cbtest import generator, releases
 from cbtest.bundles import FleetBundles
-from cbtest.distance import slow_down_syncs, start_far_apart
+from cbtest.distance import start_far_apart
+from cbtest.slow_disks import slow_down_syncs
 from cbtest.testing import check, equal, until
 
 HERE = pathlib.Path(__file__).resolve().parent

@@ -9,7 +9,8 @@ The cluster has TLS, a round trip of 1 ms between all hosts, and a sync of 2 ms.
 import rounds
 from cbtest import laravel, testing
 from cbtest.cluster import Cluster
-from cbtest.distance import slow_down_syncs, start_far_apart
+from cbtest.distance import start_far_apart
+from cbtest.slow_disks import slow_down_syncs
 
 ROWS = {"the package": ("coolbeans", "null"), "the package, 100 groups in turn": ("coolbeans", "$n % 100"),
         "the stock driver": ("beanstalkd", "null")}

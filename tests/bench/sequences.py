@@ -23,8 +23,9 @@ import rounds
 import versus
 from cbtest import releases
 from cbtest.beanstalk import Client, parse_address
-from cbtest.distance import relay, slow_down_syncs, start_far_apart
+from cbtest.distance import relay, start_far_apart
 from cbtest.ports import free_address
+from cbtest.slow_disks import slow_down_syncs
 from cbtest.testing import check, until
 from cbtest.web_clients import dispatch, entries, poll, run_job, web_request
 

@@ -1,4 +1,4 @@
-"""Adds the delays of a cloud to a cluster: round trips and syncs. Unlike cbtest.lab it needs no root."""
+"""Adds the round trips of a cloud to a cluster. Unlike cbtest.lab it needs no root."""
 
 import asyncio
 import contextlib
@@ -8,15 +8,6 @@ import sys
 
 from cbtest.beanstalk import parse_address
 from cbtest.ports import free_address
-from cbtest.testing import check
-
-
-def slow_down_syncs(cluster, binaries, seconds, names=None):
-    """Applies to the nodes, or to the processes with these names, from their next start."""
-    library = binaries.parent / "tests/slow_disk.so"
-    check(library.exists(), f"{library} is missing; build the tests")
-    for name in names or cluster.names:
-        cluster.prefix[name] = ["env", f"LD_PRELOAD={library}", f"SLOW_DISK_US={round(1e6 * seconds)}"]
 
 
 def relay(cluster, name, outer, inner, *round_trips_s):

@@ -9,10 +9,10 @@ import shutil
 from cbtest import releases, testing
 from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.repairs import copy_disk
+from cbtest.slow_disks import HUNG, make_slowable, slow
 from cbtest.testing import equal, until
 
 FOR_GOOD, NO_LEADER = 78, 3
-LOG_HANGS, DATABASE_HANGS = b"\xff\x01", b"\x01\xff"  # for slow_disk.c
 
 
 def wait_until_histories_are_compared(c, *names):
@@ -159,15 +159,12 @@ def jobs_of_a_fork_from_before_the_upgrade_are_kept(options):
 
 def crash_at_the_end_of_a_transfer(c, name):
     """Leaves the member with the leader's state and its old log. Returns the index of that state."""
-    log, old_log, speed = c.data[name] / "raft", c.dir / "raft.old", c.dir / "speed"
-    speed.write_bytes(DATABASE_HANGS)
-    c.prefix[name] = ["env", f"LD_PRELOAD={c.bin.parent}/tests/slow_disk.so", f"SLOW_DISK={speed}",
-                      "ASAN_OPTIONS=verify_asan_link_order=0"]
+    log, old_log = c.data[name] / "raft", c.dir / "raft.old"
+    slow(make_slowable(c, name), name, database=HUNG)
     c.start(name)
     c.wait_for_line(name, "install.fetch")
     copy_disk(log, old_log)
-    with speed.open("r+b") as f:
-        f.write(LOG_HANGS)
+    slow(c, name, log=HUNG)
     loaded = c.wait_for_line(name, "install.loaded")
     c.kill(name)
     del c.prefix[name]

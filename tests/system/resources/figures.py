@@ -7,8 +7,9 @@ import time
 
 from cbtest import testing
 from cbtest.cluster import Cluster
+from cbtest.slow_disks import HUNG, make_slowable, slow
 from cbtest.testing import check, equal, say, until
-from workload import HUNG, MIB, Traffic, delete_many, disk_mib, drain, put_many, slow, slowable_cluster, wait_healthy
+from workload import MIB, Traffic, delete_many, disk_mib, drain, put_many, wait_healthy
 
 LOADS = [(100, 50), (60000, 10)]  # bytes of a job, jobs in a batch
 FAULTS = {"hung": (HUNG, HUNG), "database hung": (1, HUNG), "a tenth of its speed": (10, 10)}
@@ -16,7 +17,7 @@ FAULTS = {"hung": (HUNG, HUNG), "database hung": (1, HUNG), "a tenth of its spee
 
 def slow_leader(options):
     waits = []
-    with slowable_cluster(options, "leader") as c:
+    with make_slowable(Cluster(options, "leader")) as c:
         for size, batch in LOADS:
             for fault, factors in FAULTS.items():
                 leader = wait_healthy(c)
@@ -33,7 +34,7 @@ def slow_leader(options):
 def slow_follower(options):
     ratios = []
     for size, batch in LOADS:
-        with slowable_cluster(options, "follower") as c:
+        with make_slowable(Cluster(options, "follower")) as c:
             for fault, factors in FAULTS.items():
                 leader = wait_healthy(c)
                 follower = next(name for name in c.names if name != leader)

@@ -2,12 +2,14 @@
 """A member whose disk hangs is reported and left behind, and recovers without a restart."""
 
 from cbtest import testing
+from cbtest.cluster import Cluster
+from cbtest.slow_disks import HUNG, make_slowable, slow
 from cbtest.testing import equal, say, until
-from workload import HUNG, Traffic, slow, slowable_cluster, wait_healthy
+from workload import Traffic, wait_healthy
 
 
 def hung_leader(options):
-    with slowable_cluster(options, "leader") as c, Traffic(c, 60000, 5, 0.02) as traffic:
+    with make_slowable(Cluster(options, "leader")) as c, Traffic(c, 60000, 5, 0.02) as traffic:
         for part in ("log", "database"):
             leader = wait_healthy(c)
             slow(c, leader, **{part: HUNG})
@@ -20,7 +22,7 @@ def hung_leader(options):
 
 
 def all_disks_pause(options):
-    with slowable_cluster(options, "all") as c, Traffic(c, 100, 1, 0.01) as traffic:
+    with make_slowable(Cluster(options, "all")) as c, Traffic(c, 100, 1, 0.01) as traffic:
         leader = wait_healthy(c)
         for name in c.names:
             slow(c, name, HUNG, HUNG)

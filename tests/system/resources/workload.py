@@ -12,15 +12,6 @@ from cbtest.measure import Peaks
 from cbtest.testing import check, equal, say, until
 
 MIB = 1 << 20
-HUNG = 255
-
-
-def slowable_cluster(options, name):
-    c = Cluster(options, name)
-    for node in c.names:
-        (c.dir / f"{node}.speed").write_bytes(bytes(2))
-        c.prefix[node] = ["env", f"LD_PRELOAD={c.bin.parent}/tests/slow_disk.so", f"SLOW_DISK={c.dir}/{node}.speed"]
-    return c
 
 
 @contextlib.contextmanager
@@ -43,12 +34,6 @@ def small_cluster(options, name, *node_args, tls=False, bins=(), **how):
     finally:
         for group in groups.values():
             group.remove()
-
-
-def slow(cluster, name, log=1, database=1):
-    """Multiplies the duration of the node's writes."""
-    with (cluster.dir / f"{name}.speed").open("r+b") as f:
-        f.write(bytes([log, database]))
 
 
 def wait_healthy(cluster, seconds=60):
