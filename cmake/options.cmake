@@ -16,7 +16,6 @@ set(CB_DEBUG_INFO -g CACHE STRING "The debug information of debug builds; -g1 is
 option(CB_LTO "Optimize the daemons as a whole (gcc; not in debug builds)" ON)
 option(CB_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 option(CB_COVERAGE "Instrument for coverage" OFF)
-set(CB_PROFILE "" CACHE STRING "gcc's profile of a run: write or use; scripts/tune does both")
 set(CB_SANITIZE "" CACHE STRING "Sanitizers, e.g. address,undefined or thread")
 
 if(NOT CMAKE_BUILD_TYPE)
@@ -50,19 +49,9 @@ else()
 endif()
 # The daemons are optimized as a whole (the property CB_WHOLE_PROGRAM). The objects have plain code too,
 # with which hundreds of tests link in no time.
-if(CB_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug"
-    AND NOT CB_PROFILE STREQUAL "write")
+if(CB_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(-flto -ffat-lto-objects)
   add_link_options($<IF:$<BOOL:$<TARGET_PROPERTY:CB_WHOLE_PROGRAM>>,-flto=auto,-fno-lto>)
-endif()
-if(CB_PROFILE STREQUAL "write")
-  add_library(cb_profile_exit STATIC ${CMAKE_CURRENT_LIST_DIR}/profile_exit.c)
-  add_compile_options(-fprofile-generate)
-  add_link_options(-fprofile-generate -Wl,--wrap=_exit)
-  link_libraries(cb_profile_exit)
-elseif(CB_PROFILE STREQUAL "use")
-  # What the training did not reach is compiled as ever, not for size; threads blur the counts.
-  add_compile_options(-fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile)
 endif()
 if(CB_SANITIZE)
   add_compile_options(-fsanitize=${CB_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer)
