@@ -23,7 +23,7 @@ set_target_properties(chaos_tmpfile PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_
 target_compile_options(chaos_tmpfile PRIVATE -U_FORTIFY_SOURCE) # it would define open itself
 target_link_libraries(chaos_tmpfile PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
 
-# The short form, about five minutes in all, of fixed seeds, so that a red build means the change; `make chaos` takes
+# The short form, about five minutes in all, of fixed seeds, so that a red build means the change; scripts/chaos takes
 # fresh ones. It needs root, for the namespaces.
 function(cb_chaos name timeout)
   add_test(NAME chaos_${name} COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --seed 7 ${ARGN}

@@ -42,7 +42,7 @@ target_link_libraries(coolbeans-sim PRIVATE
   ${CB_LZ4} cb_warnings)
 
 # Runs of it, from fixed seeds and as many on every machine, so that a red build means the change;
-# `make sim` takes fresh ones.
+# scripts/sim takes fresh ones.
 # What a preset can do in its time: the release build runs for long and must reach all there is to reach,
 # the sanitizers look at a few seeds. A crash leaves memory behind by design: nothing looks for leaks.
 set(sim_json ${CMAKE_BINARY_DIR}/sim_seeds.json)

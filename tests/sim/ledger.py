@@ -106,7 +106,7 @@ def tell_sum():
         if older:
             print(f"  {older} of them by an earlier state of the simulator")
     else:
-        print("  no run yet: make sim")
+        print("  no run yet: scripts/sim")
     for src in dict.fromkeys(run["src"] for run in runs if run["src"] != now["src"]):
         those = [run for run in runs if run["src"] == src]
         whole = total(those)

@@ -195,7 +195,7 @@ def main():
           f"  {len(faults)} faults are left, of the classes: {' '.join(left) or 'none'}\n"
           f"  trace: {lines:,} lines, {shrinker.lines:,} as drawn\n\n"
           f"coolbeans-sim --seed {arguments.seed} {options}\n"
-          f"make sim SEED={arguments.seed} V=1 ARGS='{options}'")
+          f"scripts/sim replay {arguments.seed} -v {options}")
     return 0
 
 

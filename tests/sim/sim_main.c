@@ -184,7 +184,7 @@ static void tell_failure(struct series *s, unsigned slot, int status)
         fprintf(stderr, "seed %" PRIu64 ": CRASH with exit code %d\n", s->seeds[slot],
                 WEXITSTATUS(status));
     }
-    fprintf(stderr, "  again: make sim SEED=%" PRIu64 "\n", s->seeds[slot]);
+    fprintf(stderr, "  again: scripts/sim replay %" PRIu64 "\n", s->seeds[slot]);
 }
 
 static void end_one(struct series *s, unsigned slot, int status)
