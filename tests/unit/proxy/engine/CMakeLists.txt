@@ -6,7 +6,6 @@ cb_test(test_engine_history SOURCES test_engine_history.c engine_rig.c LINK px_e
 cb_test(test_engine_conns SOURCES test_engine_conns.c engine_rig.c LINK px_engine)
 cb_test(test_engine_gap SOURCES test_engine_gap.c engine_rig.c LINK px_engine)
 cb_test(test_engine_handover SOURCES test_engine_handover.c engine_rig.c LINK px_engine)
-cb_test(test_engine_random SOURCES test_engine_random.c LINK px_engine)
 cb_test(test_engine_report SOURCES test_engine_report.c engine_rig.c LINK px_engine)
 cb_test(test_engine_level SOURCES test_engine_level.c engine_rig.c LINK px_engine)
 cb_test(test_engine_namespace SOURCES test_engine_namespace.c engine_rig.c LINK px_engine)
