@@ -1,0 +1,39 @@
+"""Each function that a system test passes to testing.main runs in some test of ctest.
+
+Many scripts are split into several tests by the names of their functions, and a new function is easily left out.
+
+usage: registered.py BUILD_DIR
+"""
+
+import ast
+import json
+import pathlib
+import subprocess
+import sys
+
+SYSTEM = pathlib.Path(__file__).resolve().parents[1] / "system"
+BY_HAND = {SYSTEM / "jobs/console.py"}
+
+
+def functions_of(script):
+    tree = ast.parse(script.read_text())
+    calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call) and ast.unparse(node.func) == "testing.main"]
+    listed = {ast.unparse(item) for call in calls for item in getattr(call.args[0], "elts", [])}
+    return listed & {node.name for node in tree.body if isinstance(node, ast.FunctionDef)}
+
+
+def main(build):
+    listing = subprocess.check_output(["ctest", "--test-dir", f"{build}/tests/system", "--show-only=json-v1"])
+    commands = [set(test["command"]) for test in json.loads(listing)["tests"]]
+    findings = []
+    for script in sorted(set(SYSTEM.glob("*/*.py")) - BY_HAND):
+        left = functions = functions_of(script)
+        for words in commands:
+            if str(script) in words:
+                left = left - (functions & words or functions)
+        findings += [f"{script}: no test in its CMakeLists.txt runs {name}" for name in sorted(left)]
+    return "\n".join(findings) or 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1]) if len(sys.argv) == 2 else __doc__)
