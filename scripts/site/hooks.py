@@ -3,6 +3,7 @@
 import json
 import pathlib
 import re
+from typing import Any
 
 OFFLINE_SEARCH = r"""
 // A page that was opened as a file can neither fetch the index nor load the worker, so this script has both.
@@ -18,7 +19,7 @@ Worker = class extends Worker {
 """
 
 
-def on_config(config):
+def on_config(config: Any) -> Any:
     """Takes the navigation from the table of contents, and forms anchors as GitHub does."""
     contents = pathlib.Path(config["docs_dir"], "index.md").read_text()
     config["nav"] = [{"Contents": "index.md"}]
@@ -29,18 +30,18 @@ def on_config(config):
     return config
 
 
-def on_page_markdown(markdown, **_):
+def on_page_markdown(markdown: str, **_: Any) -> str:
     """In a table, GitHub needs a backslash before a bar in code. mkdocs would show that backslash."""
-    def unescape(row):
+    def unescape(row: re.Match[str]) -> str:
         return re.sub(r"`[^`]*`", lambda code: code[0].replace("\\|", "|"), row[0])
     return re.sub(r"^\|.*", unescape, markdown, flags=re.M)
 
 
-def on_post_page(html, page, **_):
+def on_post_page(html: str, page: Any, **_: Any) -> str:
     return html.replace("</head>", f'<script src="{"../" * page.url.count("/")}search/offline.js"></script></head>', 1)
 
 
-def on_post_build(config):
+def on_post_build(config: Any) -> None:
     site = pathlib.Path(config["site_dir"])
     index = json.loads((site / "search/search_index.json").read_text())
     # The decision records would outrank the guides. The page that lists their titles stays in the index.

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Runs clang-tidy, shellcheck, flake8 and `php -l` on the files created after release 0.2.0, the static analyzer on
-those in src/, and phpcs on the Laravel package. Older files are exempt, also if they have moved.
+those in src/, mypy on those in scripts/, and phpcs on the Laravel package. Older files are exempt, also if
+they have moved.
 
 usage: static.py BUILD_DIR [FILE...] | --self-test
 """
@@ -19,6 +20,9 @@ SKIPPED = 77
 # The first exception asks for C11 Annex K, which glibc does not have. The second is about speed only.
 ANALYZER = ("clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling,"
             "-clang-analyzer-optin.performance.Padding")
+# Older modules, and mkdocs, have no annotations.
+MYPY = ("/usr/bin/python3 -m mypy --disallow-untyped-defs --ignore-missing-imports --follow-imports=silent "
+        "--cache-dir=/dev/null")
 # Limits the states for each function. Loops exhaust any limit, so the time grows with it; the default is 225,000.
 ANALYZER_LIMIT = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=25000")]
 
@@ -41,7 +45,8 @@ def command_for(root, name, build, headers):
                 "--header-filter=" + "|".join(headers), "--extra-arg=-w", f"--extra-arg=-I{root}/src",
                 f"--extra-arg=-I{root}/tests", "--extra-arg=-Wno-ignored-optimization-argument", name]
     if name.endswith(".py"):
-        return ["/usr/bin/python3", "-m", "flake8", "--max-line-length=120", name]
+        types = f' && {MYPY} "$0"' if name.startswith("scripts/") else ""
+        return ["sh", "-c", f'/usr/bin/python3 -m flake8 --max-line-length=120 "$0"{types}', name]
     if name.endswith(".php"):
         is_shipped = name.startswith("deploy/")
         return ["phpcs", "-s", f"--standard={ROOT}/tests/lint/phpcs.xml", name] if is_shipped else ["php", "-l", name]
@@ -70,6 +75,7 @@ def self_test():
         "tests/null.c": (null, None),
         "tests/same.c": ("int f(int a) { return a - a; }\n", "redundant-expression"),
         "tests/unused.py": ("import os\n", "F401"),
+        "scripts/wrong.py": ("n: int = '1'\n", "assignment"),
         "tests/broken.php": ("<?php f(;\n", "Errors parsing"),
         "deploy/broken.php": ("<?php f(;\n", "PHPSyntax"),
         "deploy/loose.php": ("<?php\n\necho 1;\n", "RequireStrictTypes"),
