@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Planted faults: does the chaos rig find each of them?
 
-usage: mutants.py [--dir DIR] [--jobs N] [--tries N] [--seed N] [--list] [NAME...]
+usage: mutants.py [--dir DIR] [--jobs N] [--tries N] [--seed N] [--sane 0] [--list] [NAME...]
 
 mutants.txt beside this file names them and the run of the rig that must find them. Sources are copied to DIR/tree
 (default build/chaos-mutants), where one patch after the other is laid on, built, run and taken off again. Without
@@ -99,6 +99,7 @@ def main():
     p.add_argument("--jobs", type=int, default=2)
     p.add_argument("--tries", type=int, default=3, help="seeds for each")
     p.add_argument("--seed", type=int, default=1)
+    p.add_argument("--sane", type=int, choices=(0, 1), default=1, help="runs without a mutant that must be clean")
     p.add_argument("--dir", default=str(ROOT / "build/chaos-mutants"))
     p.add_argument("--list", action="store_true", help="names and what they break, and no runs")
     p.add_argument("names", nargs="*", metavar="NAME", help="only these")
@@ -116,7 +117,7 @@ def main():
     tree.sync()
     tree.configure()
     tree.build("The copied tree")
-    found = try_once(tree, SANE, args.seed)
+    found = args.sane and try_once(tree, SANE, args.seed)
     if found:
         raise sim.Broken(f"Without any mutant: {found}")
     missed = []

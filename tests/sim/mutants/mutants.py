@@ -209,7 +209,7 @@ def try_one(tree, m, args, reason):
 
 def must_be_clean(tree, count):
     tree.build("The tree without a mutant")
-    found = simulate(tree, count, [])
+    found = simulate(tree, count, []) if count > 0 else None
     if found is not None:
         raise Broken(f"The simulator without a mutant fails at seed {found.seed} ({found.by}: {found.text}): "
                      "mend that first.")
