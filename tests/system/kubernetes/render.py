@@ -3,6 +3,7 @@
 
 import contextlib
 import copy
+import json
 import re
 import subprocess
 
@@ -29,6 +30,10 @@ REJECTED = {
     "dashboard.enabled=true": "dashboard.secretName",
 }
 DURATIONS = "session-timeout", "scrub-period"
+# The chart sets these itself, or they have no use in a pod.
+NOT_IN_VALUES = set("""config check-config name data-dir cluster join listen http tls-cert tls-key tls-ca tls-mode
+    insecure ready-file verbose version help nodes cluster-id state-dir listen-tls namespace client-tls-cert
+    client-tls-key client-tls-ca port drain-timeout no-io-uring user""".split())
 DASHBOARD = ("dashboard.enabled=true,dashboard.secretName=login,dashboard.admins={alice},"
              f"dashboard.publicUrl={dashboard.PUBLIC_URL}")
 
@@ -43,6 +48,19 @@ def durations(_net):
     for text in "30", "1500ms", "1.5m", "1m30s", "1 minute 30 secs", "1d":
         done = chart.template(IMAGE, "tls.source=secret", *(f"node.options.{key}={text}" for key in DURATIONS))
         check(all(f'"--{key}={text}"' in done.stdout for key in DURATIONS), f"{text}: {done.stderr}")
+
+
+def every_option_can_be_set(net):
+    schema = json.loads((chart.CHART / "values.schema.json").read_text())["properties"]
+    for daemon in "node", "proxy":
+        text = subprocess.check_output([net.bin / f"coolbeans-{daemon}", "--help"], text=True)
+        flags = set(re.findall(r"^(?:  -\w, | {6})--([\w-]+)", text, re.M))
+        equal(set(schema[daemon]["properties"]["options"]["properties"]), flags - NOT_IN_VALUES,
+              f"the {daemon}'s options")
+    for value, expected in ("true", ["--early-delete"]), ("false", []):
+        done = chart.template(IMAGE, "tls.source=secret", f"proxy.options.early-delete={value}")
+        equal((done.returncode, re.findall(r"--early-delete\S*", done.stdout)), (0, expected),
+              f"a flag that is {value}")
 
 
 def versions(_net):
@@ -132,4 +150,5 @@ def shrinking_while_no_member_replies(net):
 
 
 chart.need("helm")
-lab.main([bad_values, durations, versions, bootstrap, a_changed_job_has_a_new_name, shrinking_while_no_member_replies])
+lab.main([bad_values, durations, every_option_can_be_set, versions, bootstrap,
+          a_changed_job_has_a_new_name, shrinking_while_no_member_replies])

@@ -92,8 +92,12 @@ ns-{{ .port }}-{{ sha256sum .name | trunc 6 }}
 - --insecure
 {{- end }}
 {{- range $key, $value := (index $values (last .)).options }}
+{{- if not (kindIs "bool" $value) }}
 {{- /* Helm reads numbers as floats, and would print a million as 1e+06. */}}
 - {{ printf "--%s=%v" $key (kindIs "float64" $value | ternary (int64 $value) $value) | quote }}
+{{- else if $value }}
+- --{{ $key }}
+{{- end }}
 {{- end }}
 {{- end }}
 
