@@ -39,6 +39,9 @@ bool jsm_job_is_deferred(const struct jsm_job *j)
 
 void jsm_job_materialize(struct jsm_job *j)
 {
+    if (!jsm_job_is_deferred(j)) {
+        return;
+    }
     if (j->stored_state == JSM_JOB_RESERVED) {
         jsm_bulk_requeue_materialize(jsm_bulk_requeue_of(j->holder), j);
     } else {
@@ -49,7 +52,7 @@ void jsm_job_materialize(struct jsm_job *j)
 struct jsm_job *jsm_job_get_materialized(struct jsm *m, uint64_t id)
 {
     struct jsm_job *j = jsm_job_get(m, id);
-    if (j != NULL && jsm_job_is_deferred(j)) {
+    if (j != NULL) {
         jsm_job_materialize(j);
     }
     return j;

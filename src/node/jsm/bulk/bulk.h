@@ -67,7 +67,7 @@ struct jsm_bulk_part {
 void jsm_bulk_init(struct jsm *m);
 void jsm_bulk_fini(struct jsm *m);
 bool jsm_job_is_deferred(const struct jsm_job *j);
-/* The job must be deferred. */
+/* Does nothing unless the job is deferred. */
 void jsm_job_materialize(struct jsm_job *j);
 /* Returns the job with an up-to-date record, or NULL if there is none. */
 struct jsm_job *jsm_job_get_materialized(struct jsm *m, uint64_t id);

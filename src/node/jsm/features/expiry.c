@@ -58,9 +58,7 @@ void jsm_expiry_renew(struct jsm_job *j)
     if (jsm_expire_of(j->tube) == NULL || !jsm_has(m, JSM_RULE_DUPLICATE_RENEWS_EXPIRY)) {
         return;
     }
-    if (jsm_job_is_deferred(j)) {
-        jsm_job_materialize(j);
-    }
+    jsm_job_materialize(j);
     postpone(j, jsm_job_state(j) == JSM_JOB_DELAYED ? j->deadline_ns : m->now_ns);
 }
 

@@ -106,7 +106,8 @@ static void absorb(struct jsm_put *p, struct jsm_job *j)
     count(p->tube, CB_ACTION_DUPLICATE);
     jsm_expiry_renew(j);
     if (jsm_has(m, JSM_RULE_DUPLICATE_RESETS_ATTEMPTS)) {
-        jsm_retry_start_afresh(jsm_job_get_materialized(m, j->id));
+        jsm_job_materialize(j);
+        jsm_retry_start_afresh(j);
     }
     p->is_absorbed = true;
     jsm_put_reply(p, j->id);

@@ -55,9 +55,7 @@ static struct jsm_job *named_job(const struct jsm_conn *c, const struct cb_comma
     if (j == NULL || !jsm_ask_is_visible(j, cmd)) {
         return NULL;
     }
-    if (jsm_job_is_deferred(j)) {
-        jsm_job_materialize(j);
-    }
+    jsm_job_materialize(j);
     return j;
 }
 

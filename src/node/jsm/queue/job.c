@@ -197,9 +197,7 @@ static void clear_state(struct jsm_job *j)
 
 void jsm_job_take_out(struct jsm_job *j, enum jsm_transition why)
 {
-    if (jsm_job_is_deferred(j)) {
-        jsm_job_materialize(j);
-    }
+    jsm_job_materialize(j);
     CB_ASSERT(may_leave(why, j->stored_state));
     jsm_mark(j->tube->machine, &j->stored);
     if (j->stored_state != NO_STATE) {
