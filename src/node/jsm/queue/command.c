@@ -1,5 +1,6 @@
 #include "node/jsm/queue/command.h"
 
+#include "common/base/cb_namespace.h"
 #include "node/jsm/queue/queue.h"
 #include "node/jsm/seam/seam.h"
 
@@ -48,11 +49,11 @@ static void pause_tube(struct jsm_conn *c, uint64_t request, const struct cb_com
 
 /* ---- any job ---- */
 
-/* Returns the command's job, or NULL if there is none that the client can see. */
+/* Returns the command's job, or NULL if there is none in the namespace that it may name. */
 static struct jsm_job *named_job(const struct jsm_conn *c, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_get(c->session->machine, cmd->id);
-    if (j == NULL || !jsm_ask_is_visible(j, cmd)) {
+    if (j == NULL || !cb_namespace_contains(cmd->tube, jsm_tube_name(j->tube))) {
         return NULL;
     }
     jsm_job_materialize(j);

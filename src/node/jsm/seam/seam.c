@@ -1,6 +1,5 @@
 #include "node/jsm/seam/seam.h"
 
-#include "common/base/cb_namespace.h"
 #include "node/jsm/features/activity.h"
 #include "node/jsm/features/capacity.h"
 #include "node/jsm/features/event.h"
@@ -660,11 +659,6 @@ void jsm_on_unusable_job(struct jsm_job *j)
 }
 
 /* ---- what clients and records see of a job ---- */
-
-bool jsm_ask_is_visible(const struct jsm_job *j, const struct cb_command *cmd)
-{
-    return cmd->tube.len == 0 || cb_namespace_contains(cmd->tube, jsm_tube_name(j->tube));
-}
 
 struct cb_extras jsm_ask_stored_extras(const struct jsm_job *j)
 {

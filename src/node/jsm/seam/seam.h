@@ -153,8 +153,6 @@ void jsm_on_unusable_job(struct jsm_job *j);
 
 /* ---- what clients and records see of a job ---- */
 
-/* Returns false if the command must treat the job as not found. */
-bool jsm_ask_is_visible(const struct jsm_job *j, const struct cb_command *cmd);
 /* Returns the optional fields of its record, borrowed until they change. */
 struct cb_extras jsm_ask_stored_extras(const struct jsm_job *j);
 /* Returns the same as clients see them, which includes the effect of a bulk kick. */
