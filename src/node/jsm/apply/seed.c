@@ -6,6 +6,7 @@
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
 #include "node/jsm/features/schedule.h"
+#include "node/jsm/records/records.h"
 
 struct jsm *jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id)
 {
@@ -103,13 +104,9 @@ uint64_t jsm_seed_rank(const struct jsm *m, uint64_t id)
 
 uint64_t jsm_seed_body_id(struct cb_span key)
 {
-    uint8_t of_body[JSM_BODY_KEY_SIZE];
-    uint64_t id = 0;
-    for (size_t i = 1; i <= sizeof(id) && i < key.len; i++) {
-        id = id << 8 | key.ptr[i];
-    }
-    jsm_body_key(id, of_body);
-    return cb_span_eq(key, cb_span(of_body, sizeof(of_body))) ? id : 0;
+    uint8_t kind;
+    struct jsm_record_key k;
+    return jsm_key_read(key, &kind, &k) && kind == JSM_RECORD_JOB && k.b == 1 ? k.a : 0;
 }
 
 bool jsm_schedules_seed(struct jsm *m, struct cb_span list, const char *version)
