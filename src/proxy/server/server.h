@@ -34,7 +34,6 @@ struct server_port {
 };
 
 #define SERVER_BACKLOG 1024 /* beanstalkd's */
-#define SERVER_PORT_PLAIN ((struct server_port){0})
 
 struct server_counters {
     uint64_t accepted;

@@ -25,6 +25,7 @@
 #include "common/tls/tls_issue.h"
 
 #define CLIENTS_MAX 4
+#define SERVER_PORT_PLAIN ((struct server_port){0})
 #define PATIENCE_NS (10 * CB_NS_PER_S)
 
 struct rig {
