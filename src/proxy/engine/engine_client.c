@@ -174,7 +174,8 @@ static void after_input(struct engine_client *c)
 {
     /* Only a close takes a waiting reserve back from the cluster. */
     if (c->gets_no_jobs && engine_client_only_waits(c)) {
-        engine_client_abort(c, true);
+        engine_client_dismiss(c);
+        close_client(c, true, true); /* only a flush sends TLS's close_notify */
         return;
     }
     close_if_done(c, cb_buf_len(&c->in) == 0 && c->held == NULL && c->overtaking.n_deferred == 0);

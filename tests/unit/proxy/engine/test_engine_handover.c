@@ -163,8 +163,9 @@ static void a_waiting_worker_gets_no_withheld_job(CB_UNUSED void **state)
     start();
     rig_write(r, 0, "reserve\r\n");
     rig_flush(r);
+    rig_forget_trace(r);
     engine_withhold_jobs(r->engine);
-    assert_true(r->clients[0].close_asked);
+    rig_traced(r, "client 0 close flush\n");
 
     rig_connect(r, 1);
     rig_write(r, 1, "reserve-with-timeout 0\r\nreserve\r\n");
