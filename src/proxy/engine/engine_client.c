@@ -249,7 +249,6 @@ struct engine_client *engine_client_add(struct engine *e, void *user, uint64_t c
     c->engine = e;
     c->user = user;
     c->conn = conn;
-    c->gets_no_jobs = e->withholds_jobs;
     cb_list_push_back(&e->clients, &c->link);
     cb_list_init(&c->blocked);
     cb_list_init(&c->scope.waiting);

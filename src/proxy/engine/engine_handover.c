@@ -78,33 +78,17 @@ bool engine_client_only_waits(const struct engine_client *c)
            !engine_client_has_job(c);
 }
 
-bool engine_client_would_reserve(const struct engine_client *c, struct cb_span input)
+void engine_client_withhold_jobs(struct engine_client *c, uint64_t now_ns)
 {
-    struct cb_span name = bs_word_name(BS_OP_RESERVE);
-    return engine_client_is_idle(c) && input.len >= name.len &&
-           memcmp(input.ptr, name.ptr, name.len) == 0;
-}
-
-static void withhold_jobs(struct engine_client *c)
-{
+    c->engine->now_ns = now_ns;
     c->gets_no_jobs = true;
     engine_client_run(c);
 }
 
-void engine_withhold_jobs(struct engine *e)
-{
-    e->withholds_jobs = true;
-    CB_LIST_FOREACH(it, &e->clients)
-    {
-        withhold_jobs(CB_CONTAINER(it, struct engine_client, link));
-    }
-}
-
 void engine_client_drain(struct engine_client *c, uint64_t now_ns)
 {
-    c->engine->now_ns = now_ns;
     engine_client_unlimit(c); /* its replacement must be able to connect */
-    withhold_jobs(c);
+    engine_client_withhold_jobs(c, now_ns);
 }
 
 bool engine_has_jobs(const struct engine *e)

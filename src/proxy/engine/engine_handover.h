@@ -23,14 +23,12 @@ bool engine_client_is_between_commands(const struct engine_client *c);
 bool engine_client_has_job(const struct engine_client *c);
 /* Returns whether the client has no job, and a reserve is its only unanswered command. */
 bool engine_client_only_waits(const struct engine_client *c);
-/* Returns whether the client is idle and `input`, its next bytes, starts a reserve of any kind. */
-bool engine_client_would_reserve(const struct engine_client *c, struct cb_span input);
 
-/* Hands out no more jobs, and serves all other commands. A client without a job that waits in a
- * reserve is closed, and its later reserves stay unanswered. Polls, and the reserves of a client
- * that has a job to finish, find nothing. */
-void engine_withhold_jobs(struct engine *e);
-/* Does the same for one client, which no longer counts for max-clients. */
+/* Gives the client no more jobs, and serves its other commands. If it waits in a reserve and has no
+ * job, it is closed. A later reserve stays unanswered. Polls, and the reserves of a client that has
+ * a job to finish, find nothing. */
+void engine_client_withhold_jobs(struct engine_client *c, uint64_t now_ns);
+/* Does the same, and stops counting the client for max-clients. */
 void engine_client_drain(struct engine_client *c, uint64_t now_ns);
 /* Returns whether any client may have a job reserved. */
 bool engine_has_jobs(const struct engine *e);

@@ -169,7 +169,7 @@ struct engine_client {
     struct engine_overtaking overtaking;
     char peer[CB_PEER_MAX + 1];
     bool is_dismissed;   /* the proxy closes it; it has not left by itself */
-    bool gets_no_jobs;   /* see engine_withhold_jobs */
+    bool gets_no_jobs;   /* see engine_client_withhold_jobs */
     bool is_known;       /* to the cluster, by a request or a note */
     bool is_worker;      /* the same: it has asked for jobs */
     bool looks_for_jobs; /* that is not known: it is one of engine.conns.workers */
@@ -268,7 +268,6 @@ struct engine {
     struct cb_rng rng;
     uint64_t now_ns;
     bool draining;
-    bool withholds_jobs;
     bool deletes_early;
     uint64_t errors_dropped;
     bool quiescing; /* engine_handover.h */

@@ -95,10 +95,10 @@ void proxy_leave_begin(struct proxy_leave *p, int signal, uint64_t timeout_ns)
     }
     if (p->hands_over) {
         enter(p, PROXY_FINISHING, timeout_ns);
-        server_retire_tls_workers(p->server);
+        server_withhold_jobs(p->server, SERVER_DRAIN_TLS);
     } else if (p->serves_until_finished && !p->is_migrating) {
         enter(p, PROXY_WITHHOLDING, timeout_ns);
-        engine_withhold_jobs(p->engine);
+        server_withhold_jobs(p->server, SERVER_DRAIN_ALL);
     } else {
         enter(p, PROXY_DRAINING, timeout_ns);
         server_drain(p->server, SERVER_DRAIN_ALL);

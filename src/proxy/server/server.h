@@ -76,17 +76,17 @@ void server_destroy(struct server *s, void (*cb)(void *ctx), void *ctx);
 
 struct server_counters server_counters(const struct server *s);
 
-/* Lets TLS workers finish their jobs and keeps them from starting others. All other commands are
- * still served, also on new connections. */
-void server_retire_tls_workers(struct server *s);
-/* Returns whether a TLS client has a job reserved, or a reload is still draining a client. */
-bool server_has_jobs_to_finish(const struct server *s);
-
 enum server_drain {
     SERVER_DRAIN_NONE,
     SERVER_DRAIN_TLS,
     SERVER_DRAIN_ALL,
 };
+
+/* Lets such clients finish their jobs, and gives them no others. All other commands are still
+ * served, also on new connections. */
+void server_withhold_jobs(struct server *s, enum server_drain whom);
+/* Returns whether a TLS client has a job reserved, or a reload is still draining a client. */
+bool server_has_jobs_to_finish(const struct server *s);
 
 /* Accepts no more such clients, and closes each as soon as it holds and awaits nothing. */
 void server_drain(struct server *s, enum server_drain whom);

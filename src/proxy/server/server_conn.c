@@ -160,6 +160,7 @@ void server_conn_connect(struct server_conn *c, const struct bs_scope *scope)
     if (scope->may != 0) {
         engine_client_confine(c->client, scope);
     }
+    server_conn_withhold_jobs(c);
 }
 
 void server_conn_accept(struct server_listener *l)

@@ -2,22 +2,16 @@
 #include "proxy/engine/engine_handover.h"
 #include "proxy/server/server_internal.h"
 
-static bool drains(const struct server *s, bool has_tls)
+static bool covers(enum server_drain whom, bool has_tls)
 {
-    return s->drain == SERVER_DRAIN_ALL || (s->drain == SERVER_DRAIN_TLS && has_tls);
-}
-
-static bool is_waiting_tls_worker(const struct server_conn *c)
-{
-    return c->tls != NULL && c->client != NULL && engine_client_only_waits(c->client);
+    return whom == SERVER_DRAIN_ALL || (whom == SERVER_DRAIN_TLS && has_tls);
 }
 
 /* At a restart, workers had their time before the drain, so a job no longer delays it. */
 static bool is_drained(const struct server_conn *c)
 {
-    return c->server->drain == SERVER_DRAIN_TLS
-               ? engine_client_is_between_commands(c->client) || engine_client_only_waits(c->client)
-               : engine_client_is_idle(c->client);
+    return c->server->drain == SERVER_DRAIN_TLS ? engine_client_is_between_commands(c->client)
+                                                : engine_client_is_idle(c->client);
 }
 
 /* A relay drains its own client, because only it knows the jobs reserved on beanstalkd. A client
@@ -37,18 +31,22 @@ bool server_conn_is_done(const struct server_conn *c)
         return true;
     }
     return c->close_flushed ||
-           (drains(c->server, c->tls != NULL) && c->client != NULL && is_drained(c));
+           (covers(c->server->drain, c->tls != NULL) && c->client != NULL && is_drained(c));
 }
 
-void server_retire_tls_workers(struct server *s)
+void server_conn_withhold_jobs(struct server_conn *c)
 {
-    s->retires_tls_workers = true;
+    if (c->client != NULL && covers(c->server->withholds, c->tls != NULL)) {
+        engine_client_withhold_jobs(c->client, server_now(c->server));
+    }
+}
+
+void server_withhold_jobs(struct server *s, enum server_drain whom)
+{
+    s->withholds = whom;
     CB_LIST_FOREACH(it, &s->conns)
     {
-        struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
-        if (is_waiting_tls_worker(c)) {
-            server_client_close(NULL, c, true);
-        }
+        server_conn_withhold_jobs(CB_CONTAINER(it, struct server_conn, link));
     }
 }
 
@@ -70,7 +68,7 @@ void server_drain(struct server *s, enum server_drain whom)
     CB_LIST_FOREACH_SAFE(it, tmp, &s->listeners)
     {
         struct server_listener *l = CB_CONTAINER(it, struct server_listener, link);
-        if (drains(s, l->port.tls != NULL)) {
+        if (covers(whom, l->port.tls != NULL)) {
             server_listener_close(l);
         }
     }

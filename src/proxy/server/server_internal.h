@@ -47,7 +47,6 @@ struct server_conn {
     uint64_t handshake_by_ns;
     size_t encrypted_len; /* of the answers that are in the output of `tls` */
     bool tls_ended;
-    bool is_retired; /* its reserve, and any later input, stays unanswered until it is closed */
 };
 
 struct server {
@@ -59,7 +58,7 @@ struct server {
     uint32_t clients_max;
     uint32_t n_conns; /* those with an open handle */
     uint32_t n_tls_conns;
-    bool retires_tls_workers;
+    enum server_drain withholds;
     enum server_drain drain;
     struct cb_list handshakes; /* the oldest first */
     struct cb_list draining;   /* connections that a reload closes once they are idle */
@@ -128,6 +127,8 @@ void server_tls_read(struct server_conn *c, struct cb_span wire);
 struct cb_buf *server_tls_output(struct server_conn *c);
 
 /* --- server_handover.c --- */
+/* Does nothing unless server_withhold_jobs has named such clients. */
+void server_conn_withhold_jobs(struct server_conn *c);
 /* It is to be closed once its output is written. */
 bool server_conn_is_done(const struct server_conn *c);
 

@@ -1,7 +1,6 @@
 /* A client's TLS. The engine learns of the client only when its handshake has succeeded. */
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_listen.h"
-#include "proxy/engine/engine_handover.h"
 #include "proxy/server/server_internal.h"
 
 /* Whoever takes longer would hold a descriptor without having shown a certificate. */
@@ -78,11 +77,7 @@ void server_tls_read(struct server_conn *c, struct cb_span wire)
     if (c->client == NULL && !admit(c)) {
         return;
     }
-    /* Closing a worker here would make it reconnect in a loop. */
-    if (s->retires_tls_workers && engine_client_would_reserve(c->client, cb_buf_span(&s->plain))) {
-        c->is_retired = true;
-    }
-    if (cb_buf_len(&s->plain) > 0 && !c->is_retired) {
+    if (cb_buf_len(&s->plain) > 0) {
         engine_client_read(c->client, cb_buf_span(&s->plain), server_now(s));
     }
     if (state == TLS_STREAM_ENDED) {

@@ -158,16 +158,22 @@ static void idle_is_who_has_given_up_its_own_job(CB_UNUSED void **state)
     rig_fini(r);
 }
 
+static void withhold_jobs(int client)
+{
+    engine_client_withhold_jobs(r->clients[client].engine_client, r->now_ns);
+}
+
 static void a_waiting_worker_gets_no_withheld_job(CB_UNUSED void **state)
 {
     start();
     rig_write(r, 0, "reserve\r\n");
     rig_flush(r);
     rig_forget_trace(r);
-    engine_withhold_jobs(r->engine);
+    withhold_jobs(0);
     rig_traced(r, "client 0 close flush\n");
 
     rig_connect(r, 1);
+    withhold_jobs(1);
     rig_write(r, 1, "reserve-with-timeout 0\r\nreserve\r\n");
     rig_got(r, 1, "TIMED_OUT\r\n");
     assert_false(r->clients[1].close_asked);
@@ -188,7 +194,7 @@ static void a_worker_finishes_behind_a_withheld_reserve(CB_UNUSED void **state)
     rig_writable(r);
     rig_got(r, 0, "RESERVED 7 3\r\njob\r\n");
     rig_forget_trace(r);
-    engine_withhold_jobs(r->engine);
+    withhold_jobs(0);
     assert_true(engine_has_jobs(r->engine));
     rig_write(r, 0, "reserve\r\nreserve-job 8\r\ndelete 7\r\n");
     rig_got(r, 0, "TIMED_OUT\r\nNOT_FOUND\r\n");
@@ -206,7 +212,7 @@ static void a_worker_with_a_job_stops_waiting_for_another(CB_UNUSED void **state
     rig_deliver(r, 4, 2);
     rig_write(r, 0, "reserve\r\n");
     rig_sends(r, "#3 c1 RESERVE", "CLOSE");
-    engine_withhold_jobs(r->engine);
+    withhold_jobs(0);
     rig_sends(r, "#4 c1 CONN_HALF_CLOSE", "#5");
     assert_false(r->clients[0].close_asked);
     rig_fini(r);

@@ -425,6 +425,25 @@ static void notices_who_is_gone(void **state)
     assert_int_equal(server_counters(r->server).refused, 0);
 }
 
+/* Without a cluster, only a poll that is withheld gets a reply. */
+static void withholds_jobs_from_present_and_new_clients(void **state)
+{
+    struct rig *r = *state;
+    start_on(r, "127.0.0.1");
+    int waiter = connect_v4(r);
+    send_text(waiter, "bad\r\nreserve\r\n");
+    expect_text(r, waiter, "UNKNOWN_COMMAND\r\n");
+    server_withhold_jobs(r->server, SERVER_DRAIN_TLS);
+    turn(r);
+    assert_int_equal(poll(&(struct pollfd){.fd = waiter, .events = POLLIN}, 1, 0), 0);
+    server_withhold_jobs(r->server, SERVER_DRAIN_ALL);
+    expect_end(r, waiter);
+    int newcomer = connect_v4(r);
+    send_text(newcomer, "reserve-with-timeout 0\r\n");
+    expect_text(r, newcomer, "TIMED_OUT\r\n");
+    (void)close(newcomer);
+}
+
 static void ends_a_handshake_that_takes_too_long(void **state)
 {
     struct rig *r = *state;
@@ -462,6 +481,7 @@ int main(void)
         TEST(closes_who_comes_above_the_bound),
         TEST(waits_for_a_client_that_does_not_read),
         TEST(notices_who_is_gone),
+        TEST(withholds_jobs_from_present_and_new_clients),
         TEST(ends_a_handshake_that_takes_too_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
