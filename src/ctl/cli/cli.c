@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "common/base/cb_mem.h"
-#include "common/base/cb_namespace.h"
 #include "common/sys/cb_config.h"
 #include "common/sys/cb_log.h"
 #include "ctl/cli/ctl_text.h"
@@ -174,27 +173,17 @@ static bool take_namespace(struct cli *cli)
     const struct cli_command *c = cli->command;
     const char *variable = getenv(CLI_NAMESPACE_VARIABLE);
     bool has_variable = variable != NULL && variable[0] != '\0';
-    if (c->scope == CLI_WHOLE_CLUSTER) {
-        cb_buf_append_str(
-            &cli->error,
-            has_variable && c->needs != 0
-                ? "this command concerns the whole cluster; unset " CLI_NAMESPACE_VARIABLE
-                : "");
-        return !has_variable || c->needs == 0;
-    }
-    cli->ns = cli->ns == NULL && has_variable ? variable : cli->ns;
-    if (cli->ns != NULL && !cb_namespace_is_valid(cb_span_str(cli->ns))) {
-        cb_buf_append_str(&cli->error, "invalid namespace '");
-        ctl_text_preview(&cli->error, cb_span_str(cli->ns), 0, CTL_TYPED_MAX);
-        cb_buf_printf(&cli->error,
-                      "'; it is named like a tube, but without '/' and in at most %d bytes",
-                      CB_NAMESPACE_NAME_MAX);
+    if (c->scope != CLI_WHOLE_CLUSTER) {
+        cli->ns = cli->ns == NULL && has_variable ? variable : cli->ns;
+    } else if (has_variable && c->needs != 0) {
+        cb_buf_append_str(&cli->error,
+                          "this command concerns the whole cluster; unset " CLI_NAMESPACE_VARIABLE);
         return false;
     }
     if (cli->ns != NULL) {
         ctl_text_set_namespace(cli->ns);
     }
-    return true;
+    return cli->ns == NULL || ctl_text_check_namespace(cli->ns, &cli->error);
 }
 
 static enum cli_exit parse_and_run(

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "common/base/cb_duration.h"
+#include "common/base/cb_namespace.h"
 #include "common/base/cb_tube_name.h"
 #include "common/wire/wire_jobs.h"
 
@@ -268,6 +269,13 @@ bool ctl_text_check_tube(const char *text, struct cb_buf *error)
     return cb_tube_name_is_valid(cb_span_str(text)) ||
            is_not(text,
                   "a tube's name: 1 to 200 of A-Z a-z 0-9 + / ; . $ _ ( ) -, not starting with -",
+                  error);
+}
+
+bool ctl_text_check_namespace(const char *text, struct cb_buf *error)
+{
+    return cb_namespace_is_valid(cb_span_str(text)) ||
+           is_not(text, "a namespace's name: like a tube's, but without / and of at most 63 bytes",
                   error);
 }
 

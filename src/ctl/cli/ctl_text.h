@@ -63,5 +63,6 @@ ctl_text_read_word(const char *text, const char *const *words, uint32_t *out, st
 CB_MUST_USE bool ctl_text_read_state(const char *text, uint32_t *out, struct cb_buf *error);
 CB_MUST_USE bool ctl_text_read_order(const char *text, uint32_t *out, struct cb_buf *error);
 CB_MUST_USE bool ctl_text_check_tube(const char *text, struct cb_buf *error);
+CB_MUST_USE bool ctl_text_check_namespace(const char *text, struct cb_buf *error);
 
 #endif

@@ -1,7 +1,6 @@
 /* The commands namespace set and namespace list. */
 #include <inttypes.h>
 
-#include "common/base/cb_namespace.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
@@ -38,12 +37,7 @@ static bool parse_set(struct cli *cli, struct cb_command *out)
 {
     struct cb_policy p = {0};
     struct cb_span name = cb_span_str(cli->operands[0]);
-    if (!cb_namespace_is_valid(name)) {
-        cb_buf_append_str(&cli->error, "invalid namespace '");
-        ctl_text_preview(&cli->error, name, name.len, CTL_TYPED_MAX);
-        cb_buf_printf(&cli->error,
-                      "'; it is named like a tube, but without '/' and in at most %d bytes",
-                      CB_NAMESPACE_NAME_MAX);
+    if (!ctl_text_check_namespace(cli->operands[0], &cli->error)) {
         return false;
     }
     for (char **word = cli->operands + 1; *word != NULL; word++) {
