@@ -145,7 +145,7 @@ static void print_table(struct cli *cli, const struct wire_namespace_page *page)
 {
     struct cli_table table = {.align = "<>"};
     if (page->n_namespaces == 0) {
-        fprintf(stderr, "%s has had a client or a cap yet.\n",
+        fprintf(stderr, "%s has had a client, a cap, an import or a restore yet.\n",
                 cli->ns != NULL ? "No namespace of this name" : "No namespace");
         return;
     }
@@ -186,9 +186,9 @@ static enum cli_exit run_list(struct cli *cli)
 const struct cli_command cmd_namespace_list = {
     .name = "namespace list",
     .summary = "show what each namespace uses, and its caps",
-    .description = "Lists the namespaces that have had a client or a cap, and one row for "
-                   "everything outside them. A dead letter counts toward the namespace that it "
-                   "came from.",
+    .description = "Lists the namespaces that have had a client, a cap, or an import or restore "
+                   "with --namespace, and one row for everything outside them. A dead letter "
+                   "counts toward the namespace that it came from.",
     .examples = "coolbeans namespace list",
     .effect = CLI_READS,
     .scope = CLI_SCOPED,
