@@ -5,6 +5,7 @@
 #include <string.h>
 #include <uv.h>
 
+#include "common/base/cb_math.h"
 #include "ctl/client/ctl_repair.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/older.h"
@@ -16,6 +17,7 @@
 #define CHANGE_TIMEOUT_NS (15 * CB_NS_PER_S)
 #define PAUSE_MS 250
 #define SPREAD_PAUSE_MS 50
+#define LEVEL_TIMEOUT_NS (10 * CB_NS_PER_S)
 
 /* ---- who is there ---- */
 
@@ -81,6 +83,34 @@ bool ctl_wait_for(const struct ctl_targets *t,
 bool ctl_find_leader(const struct ctl_targets *t, struct ctl_status *s, struct cb_buf *error)
 {
     return ctl_wait_for(t, NULL, s, error);
+}
+
+enum ctl_level ctl_await_level(const struct ctl_targets *t,
+                               uint32_t level,
+                               const char *what,
+                               struct ctl_status *s,
+                               struct cb_buf *error)
+{
+    uint64_t until_ns = uv_hrtime() + cb_min(t->timeout_ns, LEVEL_TIMEOUT_NS);
+    for (; ctl_find_leader(t, s, error); uv_sleep(SPREAD_PAUSE_MS)) {
+        if (ctl_status_leader(s)->level >= level) {
+            return CTL_LEVEL_REACHED;
+        }
+        for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+            if (m->alive && m->level_max < level) {
+                ctl_status_advise_upgrade(s, what, level, error);
+                return CTL_LEVEL_TOO_LOW;
+            }
+        }
+        if (uv_hrtime() >= until_ns) {
+            cb_buf_printf(error,
+                          "%s needs feature level %u; start or upgrade the members that "
+                          "'coolbeans upgrade-plan' names",
+                          what, level);
+            return CTL_LEVEL_TOO_LOW;
+        }
+    }
+    return CTL_LEVEL_NO_LEADER;
 }
 
 const struct ctl_member *ctl_find_member(const struct ctl_status *s, const char *name)

@@ -28,6 +28,18 @@ CB_MUST_USE bool ctl_wait_for(const struct ctl_targets *t,
                               const char *name,
                               struct ctl_status *s,
                               struct cb_buf *error);
+
+/* From this feature level on, nodes confine calls to a namespace and can do all work on jobs. */
+#define CTL_LEVEL_NAMESPACES 7
+enum ctl_level { CTL_LEVEL_REACHED, CTL_LEVEL_TOO_LOW, CTL_LEVEL_NO_LEADER };
+/* Like ctl_find_leader, but also waits for the leader to raise the feature level after a start or
+ * an upgrade. The error for a lower one begins with `what`. */
+enum ctl_level ctl_await_level(const struct ctl_targets *t,
+                               uint32_t level,
+                               const char *what,
+                               struct ctl_status *s,
+                               struct cb_buf *error);
+
 /* The member of that name; NULL when there is none. */
 const struct ctl_member *ctl_find_member(const struct ctl_status *s, const char *name);
 

@@ -10,15 +10,11 @@
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_leader.h"
 #include "ctl/client/ctl_proxy.h"
-#include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/local/ctl_cluster.h"
 #include "ctl/local/ctl_served.h"
 
 #define DEFAULT_PROXY "127.0.0.1:11300"
-/* From this feature level on, nodes confine calls to a namespace and can do all work on jobs. */
-#define LEVEL_NAMESPACES 7
-#define LEVEL_POLL_MS 100
 #define NODE_TIMEOUT_NS (CTL_STATUS_TIMEOUT_MS * CB_NS_PER_MS)
 
 struct resolver {
@@ -330,29 +326,17 @@ static bool is_migrating(const struct wire_status *leader)
     return false;
 }
 
-/* A new cluster raises its feature level a moment after it has a leader. Returns NULL without
- * one. */
-static const struct wire_status *
-await_level(struct ctl_leader *l, const struct ctl_targets *t, bool waits)
+/* Does not wait for a member that is down. Any node returns a status, so a request that only the
+ * leader answers comes first. Returns NULL without a leader. */
+static const struct wire_status *status_of_leader(struct ctl_leader *l)
 {
+    const struct wire_tube_query query = {.cluster = ctl_leader_cluster(l), .tube = "default"};
     struct cb_buf request = CB_BUF_NULL;
     struct cb_span reply;
-    const struct wire_status *status = NULL;
-    uint64_t until_ns = uv_hrtime() + t->timeout_ns;
-    wire_tube_query_encode(&(struct wire_tube_query){.cluster = t->cluster, .tube = "default"},
-                           &request);
-    while (ctl_leader_call(l, WIRE_JOBS_LIST_TUBES, cb_buf_span(&request), &reply)) {
-        status = ctl_leader_status(l);
-        bool may_rise = status == NULL || (waits && status->level < LEVEL_NAMESPACES &&
-                                           status->level_max >= LEVEL_NAMESPACES);
-        if (!may_rise || uv_hrtime() >= until_ns) {
-            break;
-        }
-        status = NULL;
-        ctl_rpc_sleep(LEVEL_POLL_MS);
-    }
+    wire_tube_query_encode(&query, &request);
+    bool ok = ctl_leader_call(l, WIRE_JOBS_LIST_TUBES, cb_buf_span(&request), &reply);
     cb_buf_fini(&request);
-    return status;
+    return ok ? ctl_leader_status(l) : NULL;
 }
 
 /* Nodes of earlier releases would ignore the namespace, and show or change the whole cluster. */
@@ -365,14 +349,12 @@ static bool enter_namespace(struct resolver *r)
         return true;
     }
     struct ctl_leader *l = ctl_leader_open(t, error);
-    const struct wire_status *leader = await_level(l, t, true);
-    bool ok = leader != NULL && leader->level >= LEVEL_NAMESPACES;
-    if (!ok && cb_buf_len(error) == 0) {
-        cb_buf_append_str(error, "--namespace needs feature level 7; upgrade all nodes to 0.5.0 "
-                                 "('coolbeans upgrade-plan')");
-    }
+    const struct wire_status *leader = status_of_leader(l);
+    bool ok = leader != NULL && leader->level >= CTL_LEVEL_NAMESPACES;
     ctl_leader_close(l);
-    return ok;
+    struct ctl_status status;
+    return ok || (cb_buf_len(error) == 0 && ctl_await_level(t, CTL_LEVEL_NAMESPACES, "--namespace",
+                                                            &status, error) == CTL_LEVEL_REACHED);
 }
 
 /* Only the nodes can log who has changed a job. Only a proxy reaches the jobs that it migrates. */
@@ -383,8 +365,8 @@ static bool can_use_nodes(struct resolver *r)
         return false;
     }
     struct ctl_leader *l = ctl_leader_open(&r->targets, &r->ignored);
-    const struct wire_status *leader = await_level(l, &r->targets, false);
-    bool ok = leader != NULL && leader->level >= LEVEL_NAMESPACES && !is_migrating(leader);
+    const struct wire_status *leader = status_of_leader(l);
+    bool ok = leader != NULL && leader->level >= CTL_LEVEL_NAMESPACES && !is_migrating(leader);
     ctl_leader_close(l);
     return ok;
 }

@@ -16,10 +16,6 @@
 /* Limits the wait for a reply from any node, and from each proxy that the operator did not name. */
 #define NODE_TIMEOUT_NS (3 * CB_NS_PER_S)
 #define PROXY_TIMEOUT_NS CB_NS_PER_S
-/* Limits the wait for the leader to raise the feature level after a start or an upgrade. */
-#define LEVEL_TIMEOUT_NS (10 * CB_NS_PER_S)
-/* The feature level of --namespace, in every command. */
-#define NAMESPACE_LEVEL 7
 #define PROXIES_TRIED_MAX 4
 #define RETRY_MS 100
 #define OTHER_COPY                                                                                 \
@@ -71,48 +67,15 @@ bool load_check_any_node(const struct ctl_targets *t)
     return any_node_replies(t, 0, &s);
 }
 
-static bool has_old_member(const struct ctl_status *s, uint32_t level)
-{
-    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
-        if (m->alive && m->level_max < level) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static enum load_access wait_for_level(const struct ctl_targets *t,
-                                       uint32_t level,
-                                       const char *what,
-                                       struct ctl_status *s,
-                                       struct cb_buf *error)
-{
-    uint64_t until_ns = uv_hrtime() + cb_min(t->timeout_ns, LEVEL_TIMEOUT_NS);
-    while (ctl_find_leader(t, s, error)) {
-        if (ctl_status_leader(s)->level >= level) {
-            return LOAD_POSSIBLE;
-        }
-        if (has_old_member(s, level)) {
-            ctl_status_advise_upgrade(s, what, level, error);
-            return LOAD_OLD_LEVEL;
-        }
-        if (uv_hrtime() >= until_ns) {
-            cb_buf_printf(error,
-                          "%s needs feature level %u; start or upgrade the members that "
-                          "'coolbeans upgrade-plan' names",
-                          what, level);
-            return LOAD_OLD_LEVEL;
-        }
-        uv_sleep(RETRY_MS);
-    }
-    return LOAD_FAILED;
-}
-
 enum load_access
 load_check_leader(const struct ctl_targets *t, struct ctl_status *out, struct cb_buf *error)
 {
     if (any_node_replies(t, cb_min(t->timeout_ns, NODE_TIMEOUT_NS), out)) {
-        return wait_for_level(t, cb_op_specs[CB_OP_LOAD_JOB].level, "loading jobs", out, error);
+        enum ctl_level level =
+            ctl_await_level(t, cb_op_specs[CB_OP_LOAD_JOB].level, "loading jobs", out, error);
+        return level == CTL_LEVEL_REACHED   ? LOAD_POSSIBLE
+               : level == CTL_LEVEL_TOO_LOW ? LOAD_OLD_LEVEL
+                                            : LOAD_FAILED;
     }
     for (unsigned i = 0; i < out->n; i++) {
         if (out->members[i].tls_error[0] != '\0') {
@@ -132,8 +95,8 @@ bool load_check_namespace(const struct backup_run *r,
                           const struct ctl_targets *t,
                           struct ctl_status *s)
 {
-    return r->ns.len == 0 ||
-           wait_for_level(t, NAMESPACE_LEVEL, "--namespace", s, r->error) == LOAD_POSSIBLE;
+    return r->ns.len == 0 || ctl_await_level(t, CTL_LEVEL_NAMESPACES, "--namespace", s, r->error) ==
+                                 CTL_LEVEL_REACHED;
 }
 
 bool load_check_empty(const struct backup_run *r, uint64_t held)
