@@ -3,6 +3,7 @@
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
 #include "common/base/cb_sort.h"
+#include "common/wire/wire_schedules.h"
 #include "node/jsm/jsm_namespace.h"
 
 #define FORBIDDEN "this concerns the whole cluster, and cannot be done in a namespace"
@@ -168,7 +169,7 @@ static bool has_schedule(const struct jsm *m, struct cb_span ns, struct cb_span 
     return s != NULL && cb_namespace_contains(ns, s->definition.tube);
 }
 
-/* Each of the sorted structs begins with its name. */
+/* A struct jobs_scope_schedule begins with its name. */
 static int compare_names(const void *a, const void *b)
 {
     return cb_schedule_compare_names(*(const struct cb_span *)a, *(const struct cb_span *)b);
@@ -211,24 +212,10 @@ static bool find_stored_name(struct jobs_scope_call *call,
                 "an operator has given that name to a schedule for a tube outside the namespace");
 }
 
-struct change {
-    struct cb_span name, bytes;
-};
-
 /* Stored names have another order than those inside. */
-static bool put_sorted(struct jobs_scope_call *call, struct cb_span list, uint32_t n)
+static bool put_sorted(struct jobs_scope_call *call, struct cb_span list)
 {
-    struct change *all = cb_calloc(n + 1, sizeof(*all));
-    for (uint32_t i = 0; i < n; i++) {
-        struct cb_schedule s;
-        all[i].bytes = cb_schedule_take(&list, &s);
-        all[i].name = s.name;
-    }
-    cb_sort(all, n, sizeof(*all), compare_names);
-    for (uint32_t i = 0; i < n; i++) {
-        cb_buf_append(&call->body, all[i].bytes.ptr, all[i].bytes.len);
-    }
-    cb_free(all);
+    (void)wire_schedules_put_sorted(&call->body, list);
     if (cb_buf_len(&call->body) > CB_JOB_SIZE_MAX) {
         return fail(call, "the change of schedules is too large");
     }
@@ -281,7 +268,7 @@ static bool translate_schedules(struct jobs_scope_call *call,
              find_stored_name(call, m, ns, &s.name);
         cb_schedule_put(&list, &s);
     }
-    ok = ok && put_sorted(call, cb_buf_span(&list), n) && check_schedule_share(call, m, ns);
+    ok = ok && put_sorted(call, cb_buf_span(&list)) && check_schedule_share(call, m, ns);
     cb_buf_fini(&list);
     c->body = cb_buf_span(&call->body);
     c->position = c->position > jsm_read_schedules(m)->version ? UINT64_MAX : c->position;

@@ -181,6 +181,17 @@ def refusals_change_nothing(options):
         equal(c.app("shop").list_tubes(), ["default", "a" * 195], "the tubes")
 
 
+def two_schedules_never_get_one_name(options):
+    with Shared(options, "names") as c:
+        for name in "nightly", "shop/nightly":
+            c.schedule(name, "shop/mail")
+        c.operator("backup", "backup")
+        c.operator("schedule", "remove", "shop/nightly")
+        c.schedule("nightly", "blog/mail")
+        c.operator.refuses("nightly", "restore", "backup", "--namespace=shop")
+        equal(c.schedules(), {"nightly": "blog/mail"}, "the schedules")
+
+
 def a_backup_of_the_last_release(options):
     old = Shared(options, "old")
     old.bins["n1"] = old.bins["p1"] = programs = releases.programs(options, releases.FOURTH)
@@ -220,4 +231,5 @@ if __name__ == "__main__":
     testing.need("beanstalkd")
     releases.skip_without(releases.FOURTH)
     testing.main([two_beanstalkds_move_in_and_one_is_restored, each_job_arrives_once, selections_share_a_backup,
-                  refusals_change_nothing, a_backup_of_the_last_release, manual.check_all_run])
+                  refusals_change_nothing, two_schedules_never_get_one_name, a_backup_of_the_last_release,
+                  manual.check_all_run])

@@ -2,7 +2,6 @@
 
 #include "common/base/cb_hash.h"
 #include "common/base/cb_namespace.h"
-#include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
 #include "ctl/jobs/ctl_schedules.h"
@@ -79,37 +78,12 @@ find_own(const struct ctl_schedules *all, struct cb_span ns, struct cb_span name
     return NULL;
 }
 
-static int by_name(const void *a, const void *b)
+static bool refuse_name(const struct backup_run *r, struct cb_span name)
 {
-    return cb_schedule_compare_names(((const struct cb_schedule *)a)->name,
-                                     ((const struct cb_schedule *)b)->name);
-}
-
-/* Appends the schedules in the order of their names. */
-static void put_sorted(struct cb_buf *out, struct cb_span list)
-{
-    struct cb_buf rows = CB_BUF_NULL;
-    size_t n = 0;
-    for (struct cb_schedule s; cb_schedule_take(&list, &s).len > 0; n++) {
-        cb_buf_append(&rows, &s, sizeof(s));
-    }
-    cb_sort(rows.base, n, sizeof(struct cb_schedule), by_name);
-    const struct cb_schedule *all = (const void *)rows.base;
-    for (size_t i = 0; i < n; i++) {
-        cb_schedule_put(out, &all[i]);
-    }
-    cb_buf_fini(&rows);
-}
-
-static bool is_saved(const struct merge *m, struct cb_span name)
-{
-    struct cb_schedule s;
-    for (struct cb_span rest = m->saved; cb_schedule_take(&rest, &s).len > 0;) {
-        if (cb_span_eq(s.name, name)) {
-            return true;
-        }
-    }
-    return false;
+    return archive_fail(r->error,
+                        "cannot restore the schedule %.*s, because a schedule outside the "
+                        "namespace has that name; give that one another name",
+                        CTL_TEXT(name));
 }
 
 /* If a schedule outside the namespace has the stored name, `s` gets the namespace's prefix. */
@@ -122,11 +96,8 @@ static bool choose_name(const struct merge *m,
         return true;
     }
     struct cb_span full = cb_namespace_join(m->r->ns, name_inside(m->r->ns, s->name), text);
-    if (full.len == 0 || ctl_schedules_find(before, full) != NULL || is_saved(m, full)) {
-        return archive_fail(m->r->error,
-                            "cannot restore the schedule %.*s, because a schedule outside the "
-                            "namespace has that name; give that one another name",
-                            CTL_TEXT(s->name));
+    if (full.len == 0 || ctl_schedules_find(before, full) != NULL) {
+        return refuse_name(m->r, s->name);
     }
     s->name = full;
     return true;
@@ -145,7 +116,9 @@ static bool add_missing(void *data, const struct ctl_schedules *before, struct c
             cb_schedule_put(&missing, &s);
         }
     }
-    put_sorted(changes, cb_buf_span(&missing));
+    /* The backup may also have a schedule with a name that was chosen here. */
+    struct cb_span repeated = wire_schedules_put_sorted(changes, cb_buf_span(&missing));
+    ok = ok && (repeated.len == 0 || refuse_name(m->r, name_inside(m->r->ns, repeated)));
     cb_buf_fini(&missing);
     return ok;
 }
