@@ -111,6 +111,7 @@ enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r))
     if (r->binlog != NULL) {
         binlog_close(r->binlog);
     }
+    cb_buf_fini(&r->caps);
     return ok ? CLI_DONE : CLI_FAILED;
 }
 
@@ -131,7 +132,10 @@ bool backup_run_open(struct backup_run *r, const char *path)
 
 struct archive_sink *backup_run_select(struct backup_run *r, struct archive_sink *next)
 {
-    return scope_sink(&r->scope, r->ns, SCOPE_SELECT, tally_sink(&r->tally, &r->tubes, next));
+    next = tally_sink(&r->tally, &r->tubes, next);
+    cb_buf_clear(&r->caps);
+    r->tally.caps = &r->caps;
+    return scope_sink(&r->scope, r->ns, SCOPE_SELECT, next);
 }
 
 bool backup_run_pour(struct backup_run *r, struct archive_sink *sink)

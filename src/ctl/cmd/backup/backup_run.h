@@ -36,6 +36,7 @@ struct backup_run {
 
     struct tally tally; /* of the last pouring */
     struct scope scope; /* the same */
+    struct cb_buf caps; /* the same: the list of the selected caps */
     /* Of a load: how many of the tally's jobs an earlier run loaded, and how many have new ids. */
     uint64_t already_loaded, renumbered;
     uint64_t job_size_max;        /* the highest of the source cluster's proxies; 0 if unknown */

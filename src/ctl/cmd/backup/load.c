@@ -552,9 +552,8 @@ static bool run(struct load *l, const char *verb)
     l->leader = ctl_leader_open(t, r->error);
     bool ok = check_cluster(l, t, &status) && load_schedules_check(r, &l->survey, l->leader, t) &&
               load_policies(r, l->leader, t, cb_buf_span(&l->survey.policies), is_repeated(l)) &&
-              load_caps(r, l->leader, t, cb_buf_span(&l->survey.caps), is_repeated(l)) &&
-              begin(l, status.cluster) && send_parts(l) &&
-              load_schedules(r, &l->survey, l->leader, t);
+              load_caps(r, l->leader, t, is_repeated(l)) && begin(l, status.cluster) &&
+              send_parts(l) && load_schedules(r, &l->survey, l->leader, t);
     ctl_leader_close(l->leader);
     if (ok) {
         print_outcome(l, verb);

@@ -21,7 +21,6 @@ static void print(const char *lead, const struct cb_caps *caps, FILE *out)
 bool load_caps(struct backup_run *r,
                struct ctl_leader *leader,
                const struct ctl_targets *targets,
-               struct cb_span list,
                bool is_repeated)
 {
     /* Otherwise its jobs would count as outside until it has a client. */
@@ -30,6 +29,7 @@ bool load_caps(struct backup_run *r,
     if (r->ns.len > 0 && !ctl_admin_apply(leader, &open, 1, &reply)) {
         return false;
     }
+    struct cb_span list = cb_buf_span(&r->caps);
     if (list.len == 0 || is_repeated || !load_caps_are_wanted(r)) {
         return true;
     }
@@ -38,9 +38,6 @@ bool load_caps(struct backup_run *r,
         return archive_fail(r->error, ", or add --no-policies. No job was loaded");
     }
     for (struct cb_caps caps; cb_caps_take(&list, &caps);) {
-        if (r->ns.len > 0 && !cb_span_eq(caps.ns, r->ns)) {
-            continue;
-        }
         const struct cb_command command =
             cb_caps_command(&caps, CB_CAPS_JOBS | CB_CAPS_BYTES | CB_CAPS_IF_NONE);
         if (!ctl_admin_apply(leader, &command, 1, &reply)) {

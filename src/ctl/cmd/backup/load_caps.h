@@ -11,12 +11,11 @@
 
 /* Returns false if the run's options exclude the caps. */
 bool load_caps_are_wanted(const struct backup_run *r);
-/* Opens the run's namespace, and sets those of the list whose namespaces have none. A repeated load
+/* Opens the run's namespace, and sets the selected caps whose namespaces have none. A repeated load
  * sets no caps. */
 CB_MUST_USE bool load_caps(struct backup_run *r,
                            struct ctl_leader *leader,
                            const struct ctl_targets *targets,
-                           struct cb_span list,
                            bool is_repeated);
 
 #endif

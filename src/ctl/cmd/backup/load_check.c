@@ -30,7 +30,7 @@ bool load_check_source(const struct backup_run *r)
 {
     const struct tally *jobs = &r->tally;
     if (r->ns.len > 0 && r->binlog == NULL &&
-        jobs->jobs + jobs->pauses + jobs->policies + jobs->schedules + jobs->caps_bytes +
+        jobs->jobs + jobs->pauses + jobs->policies + jobs->schedules + cb_buf_len(&r->caps) +
                 r->scope.strays ==
             0) {
         return archive_fail(r->error,

@@ -114,9 +114,7 @@ static bool on_schedules(struct archive_sink *sink, struct cb_span list)
 
 static bool on_caps(struct archive_sink *sink, struct cb_span list)
 {
-    struct survey *s = CB_CONTAINER(sink, struct survey, sink);
-    cb_buf_append(&s->caps, list.ptr, list.len);
-    return archive_give_caps(s->next, list);
+    return archive_give_caps(CB_CONTAINER(sink, struct survey, sink)->next, list);
 }
 
 static bool on_end(struct archive_sink *sink, bool is_whole)
@@ -148,7 +146,6 @@ void survey_fini(struct survey *s)
     cb_map_fini(&s->by_key);
     cb_buf_fini(&s->policies);
     cb_buf_fini(&s->schedules);
-    cb_buf_fini(&s->caps);
 }
 
 bool survey_is_selected(const struct survey_tube *t,

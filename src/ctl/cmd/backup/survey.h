@@ -33,7 +33,7 @@ struct survey {
     /* Clusters store it, so its definition must not change: see docs/internals/formats.md. */
     uint64_t digest;
     uint64_t cluster, jobs, pauses, first_id, last_id;
-    struct cb_buf policies, schedules, caps; /* their encodings */
+    struct cb_buf policies, schedules; /* their encodings */
     struct cb_list tubes;
     struct cb_map by_key;
 };

@@ -86,7 +86,9 @@ static bool on_schedules(struct archive_sink *s, struct cb_span list)
 static bool on_caps(struct archive_sink *s, struct cb_span list)
 {
     struct tally *t = CB_CONTAINER(s, struct tally, sink);
-    t->caps_bytes += list.len;
+    if (t->caps != NULL) {
+        cb_buf_append(t->caps, list.ptr, list.len);
+    }
     return archive_give_caps(t->next, list);
 }
 

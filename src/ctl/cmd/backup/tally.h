@@ -19,7 +19,7 @@ struct tally {
     struct archive_head head;          /* without its pauses */
     uint64_t jobs, in_state[ARCHIVE_BURIED + 1], bytes, largest, largest_id, pauses, policies;
     uint64_t schedules;
-    uint64_t caps_bytes; /* of the list of the namespaces' caps */
+    struct cb_buf *caps; /* receives the list of the namespaces' caps, unless it is NULL */
     uint64_t shown_ns;   /* when progress was; 0: there is no terminal */
 };
 
