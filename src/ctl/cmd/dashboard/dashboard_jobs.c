@@ -84,31 +84,34 @@ static bool may_lack_error(const struct dashboard_args *a, const struct wire_job
     return ctl_history_may_lack_error(ctl_queue_history(a->overview->queue), job);
 }
 
-struct kinds {
-    uint64_t by_error, by_group;
+struct failure {
+    struct ctl_body_type type;
+    struct ctl_payload_text stamped;
+    struct cb_span line;         /* of the error; it may point into `stamped` */
+    uint64_t by_error, by_group; /* its kinds, which fit in a double and are not 0 */
 };
 
-/* The numbers fit in a double, and are not 0. */
-static struct kinds kinds_of(const struct dashboard_args *a, const struct wire_job_row *job)
+static void
+read_failure(struct failure *f, const struct dashboard_args *a, const struct wire_job_row *job)
 {
-    struct ctl_payload_text stamped;
-    const struct ctl_body_type type = ctl_body_type(job->body);
-    struct cb_span line = ctl_record_error_line(ctl_failure_error(job, &stamped));
+    f->type = ctl_body_type(job->body);
+    f->line = ctl_record_error_line(ctl_failure_error(job, &f->stamped));
     struct cb_span tube = job->tube.len > 0 ? job->tube : cb_span_str(a->tube);
-    uint64_t of_type = hash_next(hash_next(0, tube), cb_span_str(type.name));
+    uint64_t of_type = hash_next(hash_next(0, tube), cb_span_str(f->type.name));
     uint64_t by_error =
-        line.len > 0 ? hash_error(of_type, line)
-                     : cb_hash_u64(of_type + 2 * (uint64_t)job->cause + may_lack_error(a, job));
-    uint64_t by_group = hash_next(hash_next(1, tube), job->group);
-    return (struct kinds){by_error >> 12 | 1, by_group >> 12 | 1};
+        f->line.len > 0 ? hash_error(of_type, f->line)
+                        : cb_hash_u64(of_type + 2 * (uint64_t)job->cause + may_lack_error(a, job));
+    f->by_error = by_error >> 12 | 1;
+    f->by_group = hash_next(hash_next(1, tube), job->group) >> 12 | 1;
 }
 
 static bool has_kind(const void *data, const struct wire_job_row *job)
 {
     const struct dashboard_args *a = data;
-    const struct kinds kinds = kinds_of(a, job);
+    struct failure f;
+    read_failure(&f, a, job);
     return job->condition == CB_CONDITION_FAILED &&
-           (kinds.by_error == a->kind || kinds.by_group == a->kind);
+           (f.by_error == a->kind || f.by_group == a->kind);
 }
 
 struct ctl_filter dashboard_filter(const struct dashboard_args *a)
@@ -147,18 +150,17 @@ static void add_job(void *data, const struct wire_job_row *job)
 static void add_failure(void *data, const struct wire_job_row *job)
 {
     const struct listing *l = data;
-    const struct kinds kinds = kinds_of(l->args, job);
-    const struct ctl_body_type type = ctl_body_type(job->body);
-    struct ctl_payload_text stamped;
-    struct cb_span line = ctl_record_error_line(ctl_failure_error(job, &stamped));
-    line = ctl_text_whole_characters(cb_span(line.ptr, cb_min(line.len, PREVIEW_BYTES)), line.len);
+    struct failure f;
+    read_failure(&f, l->args, job);
+    struct cb_span line = ctl_text_whole_characters(
+        cb_span(f.line.ptr, cb_min(f.line.len, PREVIEW_BYTES)), f.line.len);
     json_array_append_new(
         l->jobs,
-        json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b,s:b}", "by_error", (json_int_t)kinds.by_error,
-                  "by_group", (json_int_t)kinds.by_group, "tube", ctl_json_any_text(job->tube),
-                  "type", type.name, "error", ctl_json_any_text(line), "cause",
-                  ctl_failure_of(job).cause, "group", ctl_json_any_text(job->group), "can_redrive",
-                  ctl_redrive_applies(job), "may_lack_error", may_lack_error(l->args, job)));
+        json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b,s:b}", "by_error", (json_int_t)f.by_error,
+                  "by_group", (json_int_t)f.by_group, "tube", ctl_json_any_text(job->tube), "type",
+                  f.type.name, "error", ctl_json_any_text(line), "cause", ctl_failure_of(job).cause,
+                  "group", ctl_json_any_text(job->group), "can_redrive", ctl_redrive_applies(job),
+                  "may_lack_error", may_lack_error(l->args, job)));
 }
 
 static json_t *list_jobs(struct ctl_queue *q,
