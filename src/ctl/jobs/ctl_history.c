@@ -169,31 +169,35 @@ static bool read_page(struct ctl_history *h, struct wire_history_query *query, s
 
 /* ---- jobs by their ids ---- */
 
-/* Visits the records that exist for these jobs, in their order. */
+/* Visits the records that exist for these jobs, in their order, each with the index of its job. */
 static bool look_up(struct ctl_history *h,
-                    const uint64_t *ids,
+                    const struct wire_job_row *jobs,
                     size_t n,
-                    ctl_record_fn visit,
+                    void (*visit)(void *data, size_t i, const struct wire_record *record),
                     void *data,
                     struct cb_buf *error)
 {
     for (size_t at = 0; at < n;) {
         struct wire_history_query query = {.n_ids = (uint32_t)cb_min(n - at, WIRE_RECORDS_MAX)};
-        memcpy(query.ids, ids + at, query.n_ids * sizeof(*ids));
+        for (uint32_t i = 0; i < query.n_ids; i++) {
+            query.ids[i] = jobs[at + i].id;
+        }
         if (!read_page(h, &query, error)) {
             return false;
         }
-        for (uint32_t i = 0; i < h->page.n_records; i++) {
-            visit(data, &h->page.records[i]);
+        size_t end = at + (h->page.next != 0 ? cb_min(h->page.next, query.n_ids) : query.n_ids);
+        for (uint32_t k = 0; at < end; at++) {
+            if (k < h->page.n_records && h->page.records[k].id == jobs[at].id) {
+                visit(data, at, &h->page.records[k++]);
+            }
         }
-        at += h->page.next != 0 ? cb_min(h->page.next, query.n_ids) : query.n_ids;
     }
     return true;
 }
 
-static void take_record(void *found, const struct wire_record *r)
+static void take_record(void *found, size_t i, const struct wire_record *r)
 {
-    *(const struct wire_record **)found = r;
+    ((const struct wire_record **)found)[i] = r;
 }
 
 bool ctl_history_find(struct ctl_history *h, uint64_t id, const struct wire_record **out)
@@ -201,37 +205,23 @@ bool ctl_history_find(struct ctl_history *h, uint64_t id, const struct wire_reco
     struct cb_buf ignored = CB_BUF_NULL;
     *out = NULL;
     bool ok = h->targets->n > 0 && (!h->has_failed || is_choice_old(h)) &&
-              look_up(h, &id, 1, take_record, out, &ignored);
+              look_up(h, &(struct wire_job_row){.id = id}, 1, take_record, out, &ignored);
     h->has_failed = !ok;
     cb_buf_fini(&ignored);
     return ok;
 }
 
-static uint64_t *ids_of(const struct wire_job_row *jobs, size_t n)
-{
-    uint64_t *ids = cb_calloc(n + 1, sizeof(*ids));
-    for (size_t i = 0; i < n; i++) {
-        ids[i] = jobs[i].id;
-    }
-    return ids;
-}
-
 struct error_search {
-    struct wire_job_row *job, *end;
+    struct wire_job_row *jobs;
     struct cb_buf *texts;
 };
 
-static void copy_error(void *data, const struct wire_record *record)
+static void copy_error(void *data, size_t i, const struct wire_record *record)
 {
-    struct error_search *s = data;
-    while (s->job < s->end && s->job->id != record->id) {
-        s->job++;
-    }
-    if (s->job < s->end) {
-        struct cb_span error = ctl_record_error(record, s->job->reserves);
-        cb_buf_append(s->texts, error.ptr, error.len);
-        s->job++->error.len = error.len;
-    }
+    const struct error_search *s = data;
+    struct cb_span error = ctl_record_error(record, s->jobs[i].reserves);
+    cb_buf_append(s->texts, error.ptr, error.len);
+    s->jobs[i].error.len = error.len;
 }
 
 void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, size_t n)
@@ -239,16 +229,14 @@ void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, si
     if (n == 0 || (h->has_failed && !is_choice_old(h))) {
         return;
     }
-    struct error_search search = {jobs, jobs + n, &h->errors};
+    struct error_search search = {jobs, &h->errors};
     struct cb_buf ignored = CB_BUF_NULL;
-    uint64_t *ids = ids_of(jobs, n);
     cb_buf_clear(&h->errors);
-    h->has_failed = !look_up(h, ids, n, copy_error, &search, &ignored);
+    h->has_failed = !look_up(h, jobs, n, copy_error, &search, &ignored);
     for (size_t i = 0, at = 0; i < n; at += jobs[i++].error.len) {
         jobs[i].error.ptr = jobs[i].error.len > 0 ? cb_buf_span(&h->errors).ptr + at : NULL;
     }
     cb_buf_fini(&ignored);
-    cb_free(ids);
 }
 
 bool ctl_history_may_lack_error(const struct ctl_history *h, const struct wire_job_row *job)
@@ -269,20 +257,14 @@ static bool is_run_of(const struct wire_record *r, const char *schedule)
 }
 
 struct run_search {
-    const uint64_t *id, *end;
     bool *is_run;
     const char *schedule;
 };
 
-static void mark_run(void *data, const struct wire_record *record)
+static void mark_run(void *data, size_t i, const struct wire_record *record)
 {
-    struct run_search *s = data;
-    for (; s->id < s->end && *s->id != record->id; s->id++) {
-        s->is_run++;
-    }
-    if (s->id < s->end) {
-        *s->is_run = is_run_of(record, s->schedule);
-    }
+    const struct run_search *s = data;
+    s->is_run[i] = is_run_of(record, s->schedule);
 }
 
 bool ctl_history_find_runs(struct ctl_history *h,
@@ -292,11 +274,8 @@ bool ctl_history_find_runs(struct ctl_history *h,
                            bool *is_run,
                            struct cb_buf *error)
 {
-    uint64_t *ids = ids_of(jobs, n);
-    struct run_search search = {ids, ids + n, memset(is_run, 0, n * sizeof(*is_run)), schedule};
-    bool ok = look_up(h, ids, n, mark_run, &search, error);
-    cb_free(ids);
-    return ok;
+    struct run_search search = {memset(is_run, 0, n * sizeof(*is_run)), schedule};
+    return look_up(h, jobs, n, mark_run, &search, error);
 }
 
 /* ---- finished jobs ---- */
