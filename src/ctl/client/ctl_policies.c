@@ -54,8 +54,8 @@ void ctl_policies_fini(struct ctl_policies *p)
     *p = (struct ctl_policies){0};
 }
 
-const struct cb_policy *
-ctl_policies_supplier(const struct cb_policies *set, struct cb_span tube, enum cb_policy_key key)
+static const struct cb_policy *
+supplier(const struct cb_policies *set, struct cb_span tube, enum cb_policy_key key)
 {
     const struct cb_policy *p = cb_policies_match(set, tube);
     while (p != NULL && !p->values[key].is_set) {
@@ -67,7 +67,7 @@ ctl_policies_supplier(const struct cb_policies *set, struct cb_span tube, enum c
 const struct cb_policy *
 ctl_policies_source(const struct ctl_policies *all, struct cb_span tube, enum cb_policy_key key)
 {
-    const struct cb_policy *p = ctl_policies_supplier(&all->set, tube, key);
+    const struct cb_policy *p = supplier(&all->set, tube, key);
     bool is_inherited =
         p == NULL && all->inherited.n > 0 && all->inherited.all[0].values[key].is_set;
     return is_inherited ? &all->inherited.all[0] : p;
@@ -78,7 +78,7 @@ bool ctl_policies_supplies_a_key(const struct cb_policies *set,
                                  struct cb_span tube)
 {
     for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
-        if (ctl_policies_supplier(set, tube, key) == p) {
+        if (supplier(set, tube, key) == p) {
             return true;
         }
     }

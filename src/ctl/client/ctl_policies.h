@@ -30,10 +30,8 @@ struct ctl_policies {
 /* Replaces `*out`. A leader of a release without policies has none. */
 CB_MUST_USE bool ctl_policies_read(struct ctl_leader *l, struct ctl_policies *out);
 void ctl_policies_fini(struct ctl_policies *p);
-/* Returns the most specific policy that gives the tube this key, also as "none"; or NULL. */
-const struct cb_policy *
-ctl_policies_supplier(const struct cb_policies *set, struct cb_span tube, enum cb_policy_key key);
-/* The same, but in a namespace it falls back on an inherited policy, whose pattern says so. */
+/* Returns the most specific policy that gives the tube this key, also as "none"; or NULL. In a
+ * namespace it falls back on an inherited policy, whose pattern says so. */
 const struct cb_policy *
 ctl_policies_source(const struct ctl_policies *all, struct cb_span tube, enum cb_policy_key key);
 /* Returns true if `p` is the supplier of any key of the tube. */

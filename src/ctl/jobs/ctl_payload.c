@@ -12,7 +12,8 @@
 #define VALUE_MAX 100 /* limits one argument, so that the next ones are shown too */
 #define ESCAPE_MAX 12 /* the length of a surrogate pair in JSON */
 
-void ctl_payload_append(struct ctl_payload_text *text, struct cb_span bytes)
+/* Appends as much as fits. */
+static void append(struct ctl_payload_text *text, struct cb_span bytes)
 {
     size_t n = cb_min(bytes.len, sizeof(text->bytes) - text->len);
     if (n > 0) {
@@ -165,10 +166,10 @@ static struct label take_label(struct cb_span *rest, struct label outer)
 
 static void append_name(struct ctl_payload_text *out, struct label label)
 {
-    ctl_payload_append(out, label.parent);
-    ctl_payload_append(out, cb_span(".", label.parent.len > 0));
-    ctl_payload_append(out, label.name);
-    ctl_payload_append(out, cb_span("=", label.name.len > 0));
+    append(out, label.parent);
+    append(out, cb_span(".", label.parent.len > 0));
+    append(out, label.name);
+    append(out, cb_span("=", label.name.len > 0));
 }
 
 /* Returns true to end the visits. */
@@ -177,10 +178,10 @@ typedef bool (*argument_fn)(void *data, struct label label, struct cb_span value
 static bool append_argument(void *text, struct label label, struct cb_span value)
 {
     struct ctl_payload_text *out = text;
-    ctl_payload_append(out, cb_span(" ", out->len > 0));
+    append(out, cb_span(" ", out->len > 0));
     append_name(out, label);
-    ctl_payload_append(out, cb_span(value.ptr, cb_min(value.len, VALUE_MAX)));
-    ctl_payload_append(out, cb_span_str(value.len > VALUE_MAX ? "..." : ""));
+    append(out, cb_span(value.ptr, cb_min(value.len, VALUE_MAX)));
+    append(out, cb_span_str(value.len > VALUE_MAX ? "..." : ""));
     return out->len == sizeof(out->bytes);
 }
 
@@ -283,10 +284,10 @@ struct ctl_payload_text ctl_payload_arguments(struct cb_span body)
     }
     if (begins_with(body, "{\"class\":") || begins_with(body, "{\"job_class\":")) {
         struct cb_span arguments = ctl_body_after(body, "\"arguments\":[");
-        ctl_payload_append(
-            &out, read_array(arguments.len > 0 ? arguments : ctl_body_after(body, "\"args\":[")));
+        append(&out,
+               read_array(arguments.len > 0 ? arguments : ctl_body_after(body, "\"args\":[")));
     } else if (begins_with(body, "{\"body\":") && !begins_with(body, "{\"body\":\"O:")) {
-        ctl_payload_append(&out, read_string(ctl_body_after(body, ":\""), &text));
+        append(&out, read_string(ctl_body_after(body, ":\""), &text));
     } else {
         (void)visit_php(read_php(body, &text), append_argument, &out);
     }
@@ -302,7 +303,7 @@ static void append_field(struct ctl_payload_text *out, struct cb_span stamps, co
     while ((stamps = ctl_body_after(stamps, marker)).len > 0) {
         last = stamps;
     }
-    ctl_payload_append(out, read_string(last, &text));
+    append(out, read_string(last, &text));
     cb_buf_fini(&text);
 }
 
@@ -311,7 +312,7 @@ static void append_property(struct ctl_payload_text *out, struct cb_span s, cons
     struct cb_span value;
     struct cb_span rest = last_property(s, name);
     (void)take_head(&rest, &value);
-    ctl_payload_append(out, value);
+    append(out, value);
 }
 
 struct ctl_payload_text ctl_payload_error(struct cb_span body)
@@ -325,12 +326,12 @@ struct ctl_payload_text ctl_payload_error(struct cb_span body)
     if (begins_with(body, "{\"body\":\"O:")) {
         struct cb_span envelope = read_symfony(ctl_body_after(body, ":\""), &text);
         append_property(&out, envelope, "exceptionClass");
-        ctl_payload_append(&out, cb_span(": ", out.len > 0 ? 2 : 0));
+        append(&out, cb_span(": ", out.len > 0 ? 2 : 0));
         append_property(&out, envelope, "exceptionMessage");
     } else {
         struct cb_span stamps = read_string(ctl_body_after(body, "ErrorDetailsStamp\":\""), &text);
         append_field(&out, stamps, "\"exceptionClass\":\"");
-        ctl_payload_append(&out, cb_span(": ", out.len > 0 ? 2 : 0));
+        append(&out, cb_span(": ", out.len > 0 ? 2 : 0));
         append_field(&out, stamps, "\"exceptionMessage\":\"");
     }
     cb_buf_fini(&text);

@@ -21,8 +21,6 @@ static inline struct cb_span ctl_payload_span(const struct ctl_payload_text *tex
     return cb_span(text->bytes, text->len);
 }
 
-/* Appends as much as fits. */
-void ctl_payload_append(struct ctl_payload_text *text, struct cb_span bytes);
 /* Returns "order=77 user.id=5" for a PHP object, and the JSON of other arguments. */
 struct ctl_payload_text ctl_payload_arguments(struct cb_span body);
 /* Returns whether one of a PHP object's arguments is exactly "NAME=VALUE". */
