@@ -26,9 +26,25 @@ static int by_place(const void *a, const void *b)
                                 : (x->id > y->id) - (x->id < y->id);
 }
 
-void ctl_batch_sort(struct ctl_batch *b, uint64_t limit)
+bool ctl_batch_list(struct ctl_batch *b,
+                    struct ctl_queue *q,
+                    const char *tube,
+                    uint32_t state,
+                    const struct ctl_filter *filter,
+                    ctl_job_fn choose,
+                    void *data)
 {
+    struct wire_tube_row row;
+    struct wire_job_query query = ctl_queue_query(tube);
+    query.state = state;
+    bool ok = ctl_queue_tube(q, tube, &row, &b->below_id) &&
+              ctl_queue_select(q, query, filter, b->below_id, choose, data);
     cb_sort(b->jobs.base, b->count, sizeof(struct entry), by_place);
+    return ok;
+}
+
+void ctl_batch_limit(struct ctl_batch *b, uint64_t limit)
+{
     b->count = cb_min(b->count, limit);
     b->jobs.end = b->count * sizeof(struct entry);
 }
@@ -45,6 +61,20 @@ static struct entry entry_at(const struct ctl_batch *b, size_t i)
 uint64_t ctl_batch_next(const struct ctl_batch *b)
 {
     return cb_buf_len(&b->jobs) > 0 ? entry_at(b, 0).id : 0;
+}
+
+size_t ctl_batch_peek(const struct ctl_batch *b, uint64_t ids[static CTL_BATCH_MAX])
+{
+    size_t n = cb_min(CTL_BATCH_MAX, cb_buf_len(&b->jobs) / sizeof(struct entry));
+    for (size_t i = 0; i < n; i++) {
+        ids[i] = entry_at(b, i).id;
+    }
+    return n;
+}
+
+void ctl_batch_skip(struct ctl_batch *b, size_t n)
+{
+    cb_buf_consume(&b->jobs, n * sizeof(struct entry));
 }
 
 bool ctl_batch_apply(struct ctl_batch *b,
@@ -74,7 +104,7 @@ bool ctl_batch_apply(struct ctl_batch *b,
                                     "the jobs that are ready, or name one tube with --to");
         ok = false;
     }
-    cb_buf_consume(&b->jobs, ok ? n * sizeof(struct entry) : 0);
+    ctl_batch_skip(b, ok ? n : 0);
     cb_free(commands);
     cb_free(replies);
     return ok;

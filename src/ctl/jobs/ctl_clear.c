@@ -3,34 +3,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/base/cb_math.h"
-#include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/jobs/ctl_batch.h"
 
 _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
                "a batch is sent before a reply is read");
-
-struct entry {
-    uint64_t id, place, kicks;
-};
-
-/* A group is deleted from its end, because deleting its first job hands the next to a worker. */
-static int compare(const void *a, const void *b)
-{
-    const struct entry *x = a;
-    const struct entry *y = b;
-    return x->place != y->place ? (x->place < y->place ? 1 : -1)
-                                : (x->id > y->id) - (x->id < y->id);
-}
 
 static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_clear *c = data;
     if (job->state != WIRE_JOB_RESERVED) {
-        const struct entry e = {job->id, job->place != 0 ? job->place : UINT64_MAX, job->kicks};
-        cb_buf_append(&c->jobs, &e, sizeof(e));
-        c->count++;
+        /* A group is deleted from its end, because deleting its first job hands the next to a
+         * worker. */
+        struct wire_job_row reversed = *job;
+        reversed.place = job->place != 0 ? UINT64_MAX - job->place : 0;
+        ctl_batch_add(&c->jobs, &reversed);
         c->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == WIRE_JOB_READY;
         c->retrying += job->condition == CB_CONDITION_RETRYING;
     }
@@ -42,39 +28,18 @@ bool ctl_clear_list(struct ctl_clear *c,
                     uint32_t state,
                     const struct ctl_filter *filter)
 {
-    ctl_clear_fini(c);
     (void)snprintf(c->tube, sizeof(c->tube), "%s", tube);
     c->state = state;
     if (state == WIRE_JOB_RESERVED) {
         cb_buf_append_str(q->error, "only their workers can delete reserved jobs");
         return false;
     }
-    struct wire_tube_row row;
-    struct wire_job_query query = ctl_queue_query(tube);
-    query.state = state;
-    bool ok = ctl_queue_tube(q, tube, &row, &c->below_id) &&
-              ctl_queue_select(q, query, filter, c->below_id, add, c);
-    cb_sort(c->jobs.base, c->count, sizeof(struct entry), compare);
-    return ok;
-}
-
-static struct entry entry_at(const struct ctl_clear *c, size_t i)
-{
-    struct entry e;
-    struct cb_span jobs = cb_buf_span(&c->jobs);
-    CB_ASSERT(jobs.ptr != NULL && i < jobs.len / sizeof(e));
-    memcpy(&e, jobs.ptr + i * sizeof(e), sizeof(e));
-    return e;
-}
-
-uint64_t ctl_clear_next(const struct ctl_clear *c)
-{
-    return cb_buf_len(&c->jobs) > 0 ? entry_at(c, 0).id : 0;
+    return ctl_batch_list(&c->jobs, q, tube, state, filter, add, c);
 }
 
 static bool count_reply(struct ctl_clear *c, struct beanstalk *p)
 {
-    c->deleted += beanstalk_said(p, "DELETED");
+    c->jobs.done += beanstalk_said(p, "DELETED");
     return beanstalk_said(p, "NOT_FOUND") || beanstalk_expect(p, "DELETED");
 }
 
@@ -110,15 +75,16 @@ check_then_delete(struct ctl_clear *c, struct beanstalk *p, const uint64_t *ids,
 }
 
 /* The last `use` lets the emptied tube disappear although the connection stays open. */
-static bool send_batch(const struct ctl_clear *c, struct beanstalk *p, size_t n)
+static bool
+send_batch(const struct ctl_clear *c, struct beanstalk *p, const uint64_t *ids, size_t n)
 {
     struct cb_buf commands = CB_BUF_NULL;
     cb_buf_printf(&commands, "use %s\r\n", c->tube);
     for (size_t i = 0; i < n; i++) {
         if (c->state == 0) {
-            cb_buf_printf(&commands, "delete-here %" PRIu64 "\r\n", entry_at(c, i).id);
+            cb_buf_printf(&commands, "delete-here %" PRIu64 "\r\n", ids[i]);
         } else {
-            cb_buf_printf(&commands, "delete-here-if %" PRIu64 " %s\r\n", entry_at(c, i).id,
+            cb_buf_printf(&commands, "delete-here-if %" PRIu64 " %s\r\n", ids[i],
                           ctl_text_state(c->state));
         }
     }
@@ -126,15 +92,17 @@ static bool send_batch(const struct ctl_clear *c, struct beanstalk *p, size_t n)
     return beanstalk_send_pipelined(p, &commands);
 }
 
-static bool delete_by_proxy(struct ctl_clear *c, struct ctl_queue *q, size_t n)
+static bool delete_by_proxy(struct ctl_clear *c, struct ctl_queue *q)
 {
     struct beanstalk *p = &q->proxy;
+    uint64_t ids[CTL_BATCH_MAX];
     uint64_t unsupported[CTL_BATCH_MAX];
+    size_t n = ctl_batch_peek(&c->jobs, ids);
     size_t n_unsupported = 0;
-    bool ok = send_batch(c, p, n) && beanstalk_read(p) && beanstalk_expect(p, "USING");
+    bool ok = send_batch(c, p, ids, n) && beanstalk_read(p) && beanstalk_expect(p, "USING");
     for (size_t i = 0; ok && i < n && (ok = beanstalk_read(p)); i++) {
         if (ctl_queue_is_unsupported(q)) {
-            unsupported[n_unsupported++] = entry_at(c, i).id;
+            unsupported[n_unsupported++] = ids[i];
         } else {
             ok = count_reply(c, p);
         }
@@ -145,38 +113,28 @@ static bool delete_by_proxy(struct ctl_clear *c, struct ctl_queue *q, size_t n)
     for (size_t i = 0; ok && i < n_unsupported; i += step) {
         ok = check_then_delete(c, p, unsupported + i, step);
     }
+    ctl_batch_skip(&c->jobs, ok ? n : 0);
     return ok;
 }
 
-static bool delete_by_nodes(struct ctl_clear *c, struct ctl_queue *q, size_t n)
+static bool delete_by_nodes(struct ctl_clear *c, struct ctl_queue *q)
 {
     const uint32_t unreserved =
         1U << WIRE_JOB_READY | 1U << WIRE_JOB_DELAYED | 1U << WIRE_JOB_BURIED;
     const struct cb_command command = {.op = CB_OP_JOB_DELETE,
                                        .tube = cb_span_str(c->tube),
                                        .count = c->state != 0 ? 1U << c->state : unreserved};
-    struct ctl_batch batch = {0};
-    for (size_t i = 0; i < n; i++) {
-        ctl_batch_add(
-            &batch, &(struct wire_job_row){.id = entry_at(c, i).id, .kicks = entry_at(c, i).kicks});
-    }
-    bool ok = ctl_batch_apply(&batch, q, command, n);
-    c->deleted += batch.done;
-    ctl_batch_fini(&batch);
-    return ok;
+    return ctl_batch_apply(&c->jobs, q, command, CTL_BATCH_MAX);
 }
 
 bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q)
 {
-    size_t n = cb_min(CTL_BATCH_MAX, cb_buf_len(&c->jobs) / sizeof(struct entry));
-    bool ok = (q->targets->uses_nodes ? delete_by_nodes : delete_by_proxy)(c, q, n);
-    cb_buf_consume(&c->jobs, ok ? n * sizeof(struct entry) : 0);
-    return ok;
+    return q->targets->uses_nodes ? delete_by_nodes(c, q) : delete_by_proxy(c, q);
 }
 
 void ctl_clear_fini(struct ctl_clear *c)
 {
-    cb_buf_fini(&c->jobs);
+    ctl_batch_fini(&c->jobs);
     *c = (struct ctl_clear){0};
 }
 
@@ -186,7 +144,7 @@ bool ctl_clear_job(struct ctl_queue *q, const struct ctl_job *job)
     memcpy(c.tube, job->tube, sizeof(c.tube));
     add(&c, &job->row);
     bool ok = ctl_clear_batch(&c, q);
-    if (ok && c.deleted == 0) {
+    if (ok && c.jobs.done == 0) {
         cb_buf_printf(q->error, "job %" PRIu64 " is reserved or has changed meanwhile",
                       job->row.id);
         ok = false;

@@ -1,26 +1,22 @@
 /* Deletes exactly the jobs that were counted, so that a confirmation covers all that is deleted.
  *
- * Owns:     the list of the jobs: 24 bytes each.
+ * Owns:     the list of jobs.
  * Threads:  one; calls block.
  * Errors:   false with one line in the queue's buffer. */
 #ifndef CB_CTL_JOBS_CTL_CLEAR_H
 #define CB_CTL_JOBS_CTL_CLEAR_H
 
-#include "ctl/jobs/ctl_queue.h"
+#include "ctl/jobs/ctl_batch.h"
 
 /* A zeroed one has no jobs. */
 struct ctl_clear {
     char tube[CB_TUBE_NAME_MAX + 1];
     uint32_t state;                  /* 0: any but reserved */
-    uint64_t count;                  /* jobs that were listed */
-    uint64_t below_id;               /* they all have a lower id */
     uint64_t dead_letters, retrying; /* of the listed jobs */
-    uint64_t deleted;
-    struct cb_buf jobs; /* those not yet tried */
+    struct ctl_batch jobs;
 };
 
-/* Replaces `c` by the tube's jobs in that state that match the filter. Changes
- * nothing in the cluster. */
+/* Lists the tube's jobs in that state that match the filter. Changes nothing in the cluster. */
 CB_MUST_USE bool ctl_clear_list(struct ctl_clear *c,
                                 struct ctl_queue *q,
                                 const char *tube,
@@ -28,8 +24,6 @@ CB_MUST_USE bool ctl_clear_list(struct ctl_clear *c,
                                 const struct ctl_filter *filter);
 /* Deletes the next jobs of the list, except those that have left the state or are reserved. */
 CB_MUST_USE bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q);
-/* Returns the id of the next job to delete, or 0 at the end. */
-uint64_t ctl_clear_next(const struct ctl_clear *c);
 void ctl_clear_fini(struct ctl_clear *c);
 
 /* Deletes one job. Fails if it has left the tube or the state in which it was read. */

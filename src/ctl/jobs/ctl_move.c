@@ -17,15 +17,10 @@ static void add(void *data, const struct wire_job_row *job)
 
 bool ctl_move_list(struct ctl_move *m, struct ctl_queue *q, const struct ctl_filter *filter)
 {
-    struct wire_tube_row row;
-    struct wire_job_query query = ctl_queue_query(m->tube);
-    uint64_t below_id = 0;
-    query.state = m->state;
-    bool ok = ctl_queue_tube(q, m->tube, &row, &below_id) &&
-              ctl_admin_check_level(q->leader, q->targets, cb_op_specs[m->op].level,
+    bool ok = ctl_admin_check_level(q->leader, q->targets, cb_op_specs[m->op].level,
                                     "burying or kicking a selection") &&
-              ctl_queue_select(q, query, filter, below_id, add, m);
-    ctl_batch_sort(&m->jobs, m->limit);
+              ctl_batch_list(&m->jobs, q, m->tube, m->state, filter, add, m);
+    ctl_batch_limit(&m->jobs, m->limit);
     return ok;
 }
 

@@ -29,16 +29,12 @@ bool ctl_redrive_list(struct ctl_redrive *r,
                       const char *origin,
                       const struct ctl_filter *filter)
 {
-    struct wire_tube_row row;
-    ctl_redrive_fini(r);
     (void)snprintf(r->tube, sizeof(r->tube), "%s", tube);
     (void)snprintf(r->origin, sizeof(r->origin), "%s", origin != NULL ? origin : "");
     r->is_in_namespace = q->targets->ns != NULL;
     q->adds_errors = filter->grep != NULL; /* so that it selects what `jobs --failed` lists */
-    bool ok = ctl_queue_tube(q, tube, &row, &r->below_id) &&
-              ctl_queue_select(q, ctl_queue_query(tube), filter, r->below_id, add, r);
+    bool ok = ctl_batch_list(&r->jobs, q, tube, 0, filter, add, r);
     q->adds_errors = false;
-    ctl_batch_sort(&r->jobs, UINT64_MAX);
     return ok;
 }
 

@@ -13,7 +13,6 @@
 struct ctl_redrive {
     char tube[CB_TUBE_NAME_MAX + 1];
     char origin[CB_TUBE_NAME_MAX + 1]; /* "": any */
-    uint64_t below_id;                 /* all listed jobs have a lower id */
     uint64_t of_symfony;   /* failed jobs that were not listed, since only Symfony can retry them */
     uint64_t from_outside; /* the same for dead letters whose origin a namespace cannot see */
     bool is_in_namespace;
@@ -22,8 +21,8 @@ struct ctl_redrive {
 
 /* Returns whether the job is buried, or was dead-lettered and is not reserved. */
 bool ctl_redrive_applies(const struct wire_job_row *job);
-/* Replaces `r` by such jobs of the tube that match the filter and came from `origin`, which may be
- * NULL. Changes nothing. */
+/* Lists such jobs of the tube that match the filter and came from `origin`, which may be NULL.
+ * Changes nothing. */
 CB_MUST_USE bool ctl_redrive_list(struct ctl_redrive *r,
                                   struct ctl_queue *q,
                                   const char *tube,

@@ -92,8 +92,8 @@ json_t *dashboard_get_clear_count(struct ctl_queue *q, const struct dashboard_ar
         forget(s);
         return NULL;
     }
-    json_t *answer = count_reply(s, a, s->clear.count);
-    ctl_json_set_number(answer, "below_id", s->clear.below_id);
+    json_t *answer = count_reply(s, a, s->clear.jobs.count);
+    ctl_json_set_number(answer, "below_id", s->clear.jobs.below_id);
     ctl_json_set_number(answer, "dead_letters", s->clear.dead_letters);
     ctl_json_set_number(answer, "retrying", s->clear.retrying);
     return answer;
@@ -129,7 +129,7 @@ static struct selection *find_named(const struct dashboard_args *a)
     }
     const struct ctl_clear *c = &last->clear;
     return !a->overview->is_shared && !last->is_filtered && strcmp(a->tube, c->tube) == 0 &&
-                   a->state == c->state && a->below_id == c->below_id
+                   a->state == c->state && a->below_id == c->jobs.below_id
                ? last
                : NULL;
 }
@@ -145,13 +145,13 @@ static bool use(struct selection *s, struct ctl_queue *q)
 }
 
 /* The page requests each batch, so it can show progress, and stop. */
-static json_t *batch_reply(struct selection *s, uint64_t done, uint64_t next_id)
+static json_t *batch_reply(struct ctl_batch *b)
 {
-    if (ctl_clear_next(&s->clear) == 0 && ctl_batch_next(&s->redrive.jobs) == 0) {
-        cb_buf_fini(&s->clear.jobs);
-        cb_buf_fini(&s->redrive.jobs.jobs);
+    bool has_more = ctl_batch_next(b) != 0;
+    if (!has_more) {
+        cb_buf_fini(&b->jobs);
     }
-    return json_pack("{s:I,s:b}", "done", (json_int_t)done, "has_more", next_id != 0);
+    return json_pack("{s:I,s:b}", "done", (json_int_t)b->done, "has_more", has_more);
 }
 
 json_t *dashboard_post_clear(struct ctl_queue *q, const struct dashboard_args *a)
@@ -161,13 +161,13 @@ json_t *dashboard_post_clear(struct ctl_queue *q, const struct dashboard_args *a
         return NULL;
     }
     struct ctl_clear *c = &s->clear;
-    uint64_t before = c->deleted;
+    uint64_t before = c->jobs.done;
     if (!ctl_clear_batch(c, q)) {
         return NULL;
     }
-    json_t *answer = batch_reply(s, c->deleted, ctl_clear_next(c));
-    ctl_json_set_number(answer, "deleted", c->deleted - before);
-    ctl_json_set_number(answer, "next", ctl_clear_next(c));
+    json_t *answer = batch_reply(&c->jobs);
+    ctl_json_set_number(answer, "deleted", c->jobs.done - before);
+    ctl_json_set_number(answer, "next", ctl_batch_next(&c->jobs));
     return answer;
 }
 
@@ -175,6 +175,6 @@ json_t *dashboard_post_redrive(struct ctl_queue *q, const struct dashboard_args 
 {
     struct selection *s = find(a->list);
     return use(s, q) && ctl_redrive_batch(&s->redrive, q, NULL, CTL_BATCH_MAX)
-               ? batch_reply(s, s->redrive.jobs.done, ctl_batch_next(&s->redrive.jobs))
+               ? batch_reply(&s->redrive.jobs)
                : NULL;
 }

@@ -445,9 +445,10 @@ static bool is_confirmed(struct cli *cli, const struct ctl_clear *c)
 {
     bool has_selection =
         selection_is_given(&((const struct clear_options *)cli->options)->selection);
-    fprintf(stderr, "This deletes %" PRIu64 " %s job%s of %s%s.\n", c->count,
+    fprintf(stderr, "This deletes %" PRIu64 " %s job%s of %s%s.\n", c->jobs.count,
             c->state != 0 ? ctl_text_state(c->state) : "ready, delayed or buried",
-            ctl_text_plural(c->count), c->tube, has_selection ? ", matching the selection" : "");
+            ctl_text_plural(c->jobs.count), c->tube,
+            has_selection ? ", matching the selection" : "");
     if (c->dead_letters + c->retrying > 0) {
         fprintf(stderr, "That includes %" PRIu64 " dead letter%s and %" PRIu64 " retrying job%s.\n",
                 c->dead_letters, ctl_text_plural(c->dead_letters), c->retrying,
@@ -459,14 +460,14 @@ static bool is_confirmed(struct cli *cli, const struct ctl_clear *c)
 static bool clear_with_progress(struct ctl_queue *q, struct ctl_clear *c)
 {
     bool ok = true;
-    for (uint64_t shown_ns = 0; ok && ctl_clear_next(c) != 0;) {
-        selection_show_progress(&shown_ns, c->deleted, c->count);
+    for (uint64_t shown_ns = 0; ok && ctl_batch_next(&c->jobs) != 0;) {
+        selection_show_progress(&shown_ns, c->jobs.done, c->jobs.count);
         ok = ctl_clear_batch(c, q);
     }
     selection_end_progress();
     if (!ok) {
         cb_buf_printf(q->error, ". At least %" PRIu64 " were deleted; run it again for the rest",
-                      c->deleted);
+                      c->jobs.done);
     }
     return ok;
 }
@@ -488,9 +489,9 @@ static enum cli_exit run_clear(struct cli *cli)
     if (ok) {
         warn_of_migration(q);
     }
-    ok = ok && (c.count == 0 || (is_confirmed(cli, &c) && clear_with_progress(q, &c)));
+    ok = ok && (c.jobs.count == 0 || (is_confirmed(cli, &c) && clear_with_progress(q, &c)));
     if (ok) {
-        print_result(cli, "deleted", c.deleted, c.count);
+        print_result(cli, "deleted", c.jobs.done, c.jobs.count);
     }
     ctl_clear_fini(&c);
     return ok ? CLI_DONE : CLI_FAILED;
