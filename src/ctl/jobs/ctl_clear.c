@@ -31,7 +31,9 @@ bool ctl_clear_list(struct ctl_clear *c,
     (void)snprintf(c->tube, sizeof(c->tube), "%s", tube);
     c->state = state;
     if (state == WIRE_JOB_RESERVED) {
-        cb_buf_append_str(q->error, "only their workers can delete reserved jobs");
+        cb_buf_append_str(
+            q->error,
+            "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
         return false;
     }
     return ctl_batch_list(&c->jobs, q, tube, state, filter, add, c);
