@@ -37,9 +37,13 @@ bool ctl_batch_list(struct ctl_batch *b,
     struct wire_tube_row row;
     struct wire_job_query query = ctl_queue_query(tube);
     query.state = state;
-    bool ok = ctl_queue_tube(q, tube, &row, &b->below_id) &&
-              ctl_queue_select(q, query, filter, b->below_id, choose, data);
-    cb_sort(b->jobs.base, b->count, sizeof(struct entry), by_place);
+    query.from = b->from;
+    bool ok = (b->from != 0 || ctl_queue_tube(q, tube, &row, &b->below_id)) &&
+              ctl_queue_select(q, &query, filter, b->below_id, choose, data);
+    b->from = query.from;
+    if (b->from == 0) {
+        cb_sort(b->jobs.base, b->count, sizeof(struct entry), by_place);
+    }
     return ok;
 }
 

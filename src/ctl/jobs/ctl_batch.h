@@ -17,15 +17,17 @@
 /* A zeroed one has no jobs. */
 struct ctl_batch {
     uint64_t count;     /* jobs that were added */
-    uint64_t below_id;  /* they all have a lower id */
+    uint64_t from;      /* where an unfinished listing continues; otherwise 0 */
+    uint64_t below_id;  /* all jobs have a lower id */
     uint64_t done;      /* jobs to which the operation applied */
     struct cb_buf jobs; /* those not yet tried */
 };
 
 void ctl_batch_add(struct ctl_batch *b, const struct wire_job_row *job);
-/* Lists the tube's jobs that have the state, unless it is 0, and match the filter. `choose` adds those
- * that it wants. They are sorted by their `place`, because a waiting worker gets the first job of a
- * group that becomes ready. */
+/* Lists the tube's jobs that have the state, unless it is 0, and match the filter. `choose` adds
+ * those that it wants. They are sorted by their `place`, because a waiting worker gets the first
+ * job of a group that becomes ready. If the listing stops at `q->grep_until_ns`, repeat the call
+ * until `from` is 0. */
 CB_MUST_USE bool ctl_batch_list(struct ctl_batch *b,
                                 struct ctl_queue *q,
                                 const char *tube,

@@ -275,6 +275,11 @@ static bool visit_page(struct ctl_queue *q,
     return ok;
 }
 
+static bool has_time(const struct ctl_queue *q)
+{
+    return q->grep_until_ns == 0 || cb_clock_monotonic_ns(cb_clock_system()) < q->grep_until_ns;
+}
+
 bool ctl_queue_grep(struct ctl_queue *q,
                     struct wire_job_query *query,
                     const struct ctl_filter *filter,
@@ -286,9 +291,7 @@ bool ctl_queue_grep(struct ctl_queue *q,
         if (!visit_page(q, query, filter, &limit, visit, data)) {
             return false;
         }
-    } while (
-        query->from != 0 && limit > 0 &&
-        (q->grep_until_ns == 0 || cb_clock_monotonic_ns(cb_clock_system()) < q->grep_until_ns));
+    } while (query->from != 0 && limit > 0 && has_time(q));
     return true;
 }
 
@@ -313,7 +316,7 @@ static void visit_if_older(void *data, const struct wire_job_row *job)
 }
 
 bool ctl_queue_select(struct ctl_queue *q,
-                      struct wire_job_query query,
+                      struct wire_job_query *query,
                       const struct ctl_filter *filter,
                       uint64_t below_id,
                       ctl_job_fn visit,
@@ -321,12 +324,13 @@ bool ctl_queue_select(struct ctl_queue *q,
 {
     struct selection s = {.below_id = below_id, .visit = visit, .data = data};
     uint64_t limit = UINT64_MAX;
-    query.order = WIRE_ORDER_OLDEST;
+    query->order = WIRE_ORDER_OLDEST;
     do {
-        if (!visit_page(q, &query, filter, &limit, visit_if_older, &s)) {
+        if (!visit_page(q, query, filter, &limit, visit_if_older, &s)) {
             return false;
         }
-    } while (query.from != 0 && query.from < below_id);
+        query->from = query->from < below_id ? query->from : 0;
+    } while (query->from != 0 && has_time(q));
     return true;
 }
 

@@ -39,7 +39,7 @@ struct ctl_queue {
     uint64_t
         unsearched;   /* failed jobs that a search has passed over, whose error text may be lost */
     uint64_t cluster; /* nodes of another cluster refuse requests that carry this id */
-    uint64_t grep_until_ns; /* ctl_queue_grep stops early at this monotonic time; 0: never */
+    uint64_t grep_until_ns; /* a listing stops early at this monotonic time; 0: never */
     struct cb_buf *error;
 };
 
@@ -84,9 +84,9 @@ CB_MUST_USE bool ctl_queue_grep(struct ctl_queue *q,
                                 ctl_job_fn visit,
                                 void *data);
 /* Visits every such job with an id below `below_id`, oldest first. So it ends although producers
- * keep putting. */
+ * keep putting. `query->from` is 0 afterwards, unless the listing has stopped early. */
 CB_MUST_USE bool ctl_queue_select(struct ctl_queue *q,
-                                  struct wire_job_query query,
+                                  struct wire_job_query *query,
                                   const struct ctl_filter *filter,
                                   uint64_t below_id,
                                   ctl_job_fn visit,

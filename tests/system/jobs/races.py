@@ -1,12 +1,17 @@
 #!/usr/bin/env python3
 """clear, kick and bury change only jobs that are in the expected state when the command is applied."""
 
+import json
 import os
 import pty
 import signal
+import threading
+import urllib.error
+import urllib.request
 
 from cbtest import testing
-from cbtest.cluster import Cluster
+from cbtest.cluster import DIRECT, Cluster
+from cbtest.jobs import fill
 from cbtest.testing import check, equal, until
 
 MONTH = 30 * 86400
@@ -37,6 +42,43 @@ def clear_deletes_only_what_it_counted(options):
             os.write(keyboard, b"y\n")
             equal(clear.stdout.read(), "deleted 2 jobs\n", "its output")
         equal([client.stats_job(job)["state"] for job in (kicked, late)], ["ready", "buried"], "the others")
+
+
+def the_dashboard_counts_in_steps(options):
+    def call(method, path):
+        try:
+            with DIRECT.open(urllib.request.Request(url + path, method=method), timeout=30) as reply:
+                return json.load(reply)
+        except urllib.error.HTTPError:
+            return None
+
+    def first_step(query):
+        """A slow node makes the dashboard stop after the first page of jobs."""
+        c.signal("n1", signal.SIGSTOP)
+        resume = threading.Timer(0.4, c.signal, ("n1", signal.SIGCONT))
+        resume.start()
+        counted = call("GET", query)
+        resume.join()
+        return counted["has_more"] and counted
+
+    jobs = 5000  # more than a page
+    with Cluster(options, "steps", nodes=1) as c, c.client() as client, c.tool.using(c.via_proxy).dashboard() as url:
+        fill(client, ["mail"], jobs, b'{"t":1}')
+        until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
+        c.tool("bury", "mail", "--where", "t=1", c.via_proxy)
+        for name, action in ("redrive-count", "redrive"), ("count", "clear"):
+            query = f"{name}?tube=mail&partial=1"
+            counted = until("an unfinished count", 30, lambda query=query: first_step(query))
+            number = counted["list"]
+            equal(call("POST", f"{action}?list={number}"), None, f"a {action} before the count's end")
+            equal(call("GET", f"{name}?tube=default&partial=1&list={number}"), None, "a step for another tube")
+            late = client.put(b"after the count began")
+            while counted["has_more"]:
+                counted = call("GET", f"{query}&list={number}")
+            while (batch := call("POST", f"{action}?list={number}"))["has_more"]:
+                pass
+            equal((counted["count"], batch["done"]), (jobs, jobs), f"the jobs of the {action}")
+            client.delete(late)
 
 
 def two_kicks_leave_delayed_jobs(options):
@@ -73,5 +115,5 @@ def beanstalkd_has_no_conditional_commands(options):
 
 
 if __name__ == "__main__":
-    testing.main([clear_deletes_only_what_it_counted, two_kicks_leave_delayed_jobs, bury_never_reserves,
-                  beanstalkd_has_no_conditional_commands])
+    testing.main([clear_deletes_only_what_it_counted, the_dashboard_counts_in_steps, two_kicks_leave_delayed_jobs,
+                  bury_never_reserves, beanstalkd_has_no_conditional_commands])

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/base/cb_tube_name.h"
+#include "common/sys/cb_clock.h"
 #include "common/sys/cb_log.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/dashboard/dashboard_jobs.h"
@@ -15,6 +16,8 @@
 #include "ctl/jobs/ctl_usage.h"
 #include "ctl/pki/files.h"
 
+/* Limits each step of a search or a count, so that other pages get their turn. */
+#define SEARCH_NS (200 * CB_NS_PER_MS)
 #define NAMESPACES_SHOWN 25
 #define SCHEDULES_SHOWN 25
 #define WORKERS_SHOWN 200
@@ -259,7 +262,10 @@ run_route(struct ctl_queue *q, const struct route *route, const struct dashboard
 {
     bool is_connected =
         !route->needs_proxy || q->targets->uses_nodes || ctl_proxy_connect(&q->proxy, q->targets);
+    bool may_stop = a->allows_partial && !is_action(route);
+    q->grep_until_ns = may_stop ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
     json_t *answer = is_connected ? route->answer(q, a) : NULL;
+    q->grep_until_ns = 0;
     /* An open connection would keep the tube that it uses alive, and not outlast its proxy. */
     beanstalk_close(&q->proxy);
     return answer;

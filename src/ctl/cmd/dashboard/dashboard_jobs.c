@@ -4,7 +4,6 @@
 
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
-#include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_groups.h"
@@ -13,17 +12,10 @@
 #include "ctl/jobs/ctl_record.h"
 #include "ctl/jobs/ctl_redrive.h"
 
-/* Limits one request of a search that the page continues, so that other pages get their turn. */
-#define SEARCH_NS (200 * CB_NS_PER_MS)
 #define JOBS_SHOWN 25
 #define FAILURES_MAX 1000 /* of one request */
 #define PREVIEW_BYTES 200
 #define BODY_BYTES 65536 /* more makes a browser slow; 'coolbeans show' has it all */
-
-static uint64_t search_end_ns(const struct dashboard_args *a)
-{
-    return a->allows_partial ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
-}
 
 /* ---- kinds of failures ---- */
 
@@ -172,10 +164,8 @@ static json_t *list_jobs(struct ctl_queue *q,
     struct listing l = {a, json_array()};
     const struct ctl_filter filter = dashboard_filter(a);
     query.from = a->from;
-    q->grep_until_ns = search_end_ns(a);
     q->adds_errors = query.condition != CB_CONDITION_NONE;
     bool ok = ctl_queue_grep(q, &query, &filter, limit, add, &l);
-    q->grep_until_ns = 0;
     q->adds_errors = false;
     json_t *answer =
         ok ? json_pack("{s:O,s:I}", "jobs", l.jobs, "next", (json_int_t)query.from) : NULL;
@@ -218,7 +208,7 @@ json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args 
     struct ctl_history_listing l = {.query.from = a->from,
                                     .filter = &filter,
                                     .limit = JOBS_SHOWN,
-                                    .until_ns = search_end_ns(a)};
+                                    .until_ns = q->grep_until_ns};
     json_t *jobs = json_array();
     (void)snprintf(l.query.tube, sizeof(l.query.tube), "%s", a->tube);
     json_t *answer =

@@ -51,7 +51,6 @@ static struct selection *begin(const struct dashboard_args *a)
     /* A page can outlive a restart, so a counter could confirm another page's selection. The
      * number fits in a double. */
     s->number = cb_random() >> 12 | 1;
-    s->used = ++requests;
     s->is_filtered = a->grep != NULL || a->group != NULL || a->schedule != NULL || a->kind != 0;
     memcpy(s->user, a->call->user, sizeof(s->user));
     return s;
@@ -75,24 +74,57 @@ struct path dashboard_selection_describe(uint64_t number)
 
 /* ---- counting ---- */
 
-static json_t *count_reply(struct selection *s, const struct dashboard_args *a, uint64_t count)
+static bool use(struct selection *s, struct ctl_queue *q)
 {
-    s->description = files_path("tube=%s state=%s jobs=%" PRIu64 " grep=%s group=%s", a->tube,
-                                a->state != 0 ? ctl_text_state(a->state) : "any", count,
-                                cb_log_quote(a->grep != NULL ? a->grep : "").text,
-                                cb_log_quote(a->group != NULL ? a->group : "").text);
-    return json_pack("{s:I,s:I}", "count", (json_int_t)count, "list", (json_int_t)s->number);
+    if (s == NULL) {
+        cb_buf_append_str(q->error, "the dashboard no longer has this list of jobs; start again");
+        return false;
+    }
+    s->used = ++requests;
+    return true;
+}
+
+static struct path describe(const struct dashboard_args *a, const struct ctl_batch *b)
+{
+    return files_path("tube=%s state=%s jobs=%" PRIu64 " grep=%s group=%s", a->tube,
+                      a->state != 0 ? ctl_text_state(a->state) : "any", b->count,
+                      cb_log_quote(a->grep != NULL ? a->grep : "").text,
+                      cb_log_quote(a->group != NULL ? a->group : "").text);
+}
+
+/* Each step of a count must select the same jobs, or the log would describe others. */
+static struct selection *begin_or_continue(const struct dashboard_args *a, bool is_redrive)
+{
+    if (!a->allows_partial || a->list == 0) {
+        return begin(a);
+    }
+    struct selection *s = find(a->list);
+    const struct ctl_batch *b = s == NULL ? NULL : is_redrive ? &s->redrive.jobs : &s->clear.jobs;
+    return b != NULL && b->from != 0 && strcmp(describe(a, b).text, s->description.text) == 0
+               ? s
+               : NULL;
+}
+
+static json_t *
+count_reply(struct selection *s, const struct dashboard_args *a, const struct ctl_batch *b)
+{
+    s->description = describe(a, b);
+    return json_pack("{s:I,s:I,s:b}", "count", (json_int_t)b->count, "list", (json_int_t)s->number,
+                     "has_more", b->from != 0);
 }
 
 json_t *dashboard_get_clear_count(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct selection *s = begin(a);
+    struct selection *s = begin_or_continue(a, false);
     const struct ctl_filter filter = dashboard_filter(a);
+    if (!use(s, q)) {
+        return NULL;
+    }
     if (!ctl_clear_list(&s->clear, q, a->tube, a->state, &filter)) {
         forget(s);
         return NULL;
     }
-    json_t *answer = count_reply(s, a, s->clear.jobs.count);
+    json_t *answer = count_reply(s, a, &s->clear.jobs);
     ctl_json_set_number(answer, "below_id", s->clear.jobs.below_id);
     ctl_json_set_number(answer, "dead_letters", s->clear.dead_letters);
     ctl_json_set_number(answer, "retrying", s->clear.retrying);
@@ -106,14 +138,17 @@ bool dashboard_supports_redrive(struct ctl_queue *q)
 
 json_t *dashboard_get_redrive_count(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct selection *s = begin(a);
+    struct selection *s = begin_or_continue(a, true);
     const struct ctl_filter filter = dashboard_filter(a);
+    if (!use(s, q)) {
+        return NULL;
+    }
     if (!ctl_redrive_list(&s->redrive, q, a->tube, NULL, &filter) ||
         !dashboard_supports_redrive(q)) {
         forget(s);
         return NULL;
     }
-    json_t *answer = count_reply(s, a, s->redrive.jobs.count);
+    json_t *answer = count_reply(s, a, &s->redrive.jobs);
     ctl_json_set_number(answer, "of_symfony", s->redrive.of_symfony);
     return answer;
 }
@@ -134,14 +169,9 @@ static struct selection *find_named(const struct dashboard_args *a)
                : NULL;
 }
 
-static bool use(struct selection *s, struct ctl_queue *q)
+static bool use_counted(struct selection *s, struct ctl_queue *q)
 {
-    if (s == NULL) {
-        cb_buf_append_str(q->error, "the dashboard no longer has this list of jobs; start again");
-        return false;
-    }
-    s->used = ++requests;
-    return true;
+    return use(s != NULL && s->clear.jobs.from == 0 && s->redrive.jobs.from == 0 ? s : NULL, q);
 }
 
 /* The page requests each batch, so it can show progress, and stop. */
@@ -157,7 +187,7 @@ static json_t *batch_reply(struct ctl_batch *b)
 json_t *dashboard_post_clear(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct selection *s = a->list != 0 ? find(a->list) : find_named(a);
-    if (!use(s, q)) {
+    if (!use_counted(s, q)) {
         return NULL;
     }
     struct ctl_clear *c = &s->clear;
@@ -174,7 +204,7 @@ json_t *dashboard_post_clear(struct ctl_queue *q, const struct dashboard_args *a
 json_t *dashboard_post_redrive(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct selection *s = find(a->list);
-    return use(s, q) && ctl_redrive_batch(&s->redrive, q, NULL, CTL_BATCH_MAX)
+    return use_counted(s, q) && ctl_redrive_batch(&s->redrive, q, NULL, CTL_BATCH_MAX)
                ? batch_reply(&s->redrive.jobs)
                : NULL;
 }

@@ -38,6 +38,15 @@ export async function agrees(verb, what, effect) {
   return (await showDialog($("question"))) === "yes";
 }
 
+// The server counts for a short time in each request, so that it can serve other pages meanwhile.
+export async function countJobs(name, which) {
+  let counted = { list: 0 };
+  do {
+    counted = await api("GET", name, { ...which, list: counted.list, partial: 1 });
+  } while (counted.has_more);
+  return counted;
+}
+
 // Works through the jobs that the server has counted, until the person stops it. Returns the outcome.
 export async function runBatches(name, { list, count: total }, title, verb) {
   let batch = { done: 0 };
@@ -58,7 +67,7 @@ export async function runBatches(name, { list, count: total }, title, verb) {
 
 // Counts the jobs that `which` selects, and redrives them if the user agrees. Returns the outcome.
 export async function redriveJobs(which, description, example = "") {
-  const counted = await api("GET", "redrive-count", which);
+  const counted = await countJobs("redrive-count", which);
   const what = `${count(counted.count, "job")} ${description}`;
   const effect = `${example && `${example}\n\n`}Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.`;
   if (!counted.count) return counted.of_symfony ? SYMFONY_ADVICE : "There is no such buried or dead-lettered job.";

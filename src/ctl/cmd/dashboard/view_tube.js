@@ -1,6 +1,6 @@
 // One tube: its figures, policy and jobs, and the actions on it.
 
-import { action, agrees, redriveJobs, runBatches } from "./page_dialogs.js";
+import { action, agrees, countJobs, redriveJobs, runBatches } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { past } from "./page_graphs.js";
 import { JobList } from "./page_job_list.js";
@@ -115,7 +115,7 @@ function fromFirstPage(outcome) {
 
 async function clear() {
   const which = { tube: chosen.name, state: $("state").value, grep: view.grep, group: view.group };
-  const counted = await api("GET", "count", which);
+  const counted = await countJobs("count", which);
   const what = `${count(counted.count, which.state === "any" ? "job" : `${which.state} job`)} ${selection(which)}`;
   if (!counted.count) return "There is nothing to delete.";
   // The page's figures for Ready and Delayed leave these out.
