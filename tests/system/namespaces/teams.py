@@ -2,11 +2,12 @@
 """A team does its work inside its namespace with the same files as any other, and each change names who made it."""
 # runs: docs/operations/namespaces.md#give-a-team-its-own-key
 
+import json
 import re
 
 from cbtest import manual, releases, testing
 from cbtest.beanstalk import Client
-from cbtest.cluster import Cluster
+from cbtest.cluster import DIRECT, Cluster
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
 
@@ -89,6 +90,19 @@ def the_last_entries_are_for_small_namespaces(options):
             check(names(new.tool.using(new.via_nodes), kind) == names(tool, kind), f"a {kind} was not restored")
 
 
+def the_dashboard_names_foreign_dead_letters(options):
+    with Cluster(options, "guests", nodes=1) as c, c.client() as client:
+        wait_for_level(c)
+        for tube in "blog/mail", "shop/mail":
+            c.tool("policy", "set", tube, "max-attempts=1", "dead-letter=shop/dead", c.via_nodes)
+            client.use(tube)
+            client.release(client.reserve_job(client.put(b"x"))[0])
+        with (c.tool.using(c.via_nodes, "--namespace=shop").dashboard() as url,
+              DIRECT.open(url + "redrive-count?tube=dead", timeout=30) as reply):
+            counted = json.load(reply)
+        equal([counted[key] for key in ("count", "from_outside", "of_symfony")], [1, 1, 0], "the counts")
+
+
 def actions(c, who):
     return [re.search(r"action=(\S+)", line)[1] for node in c.names for line in c.lines(node, "operator.action", who)]
 
@@ -150,4 +164,5 @@ def an_earlier_release_is_not_asked(options):
 
 if __name__ == "__main__":
     testing.main([the_same_files_serve_two_namespaces, the_last_entries_are_for_small_namespaces,
-                  each_change_names_its_author, an_earlier_release_is_not_asked, manual.check_all_run])
+                  the_dashboard_names_foreign_dead_letters, each_change_names_its_author,
+                  an_earlier_release_is_not_asked, manual.check_all_run])

@@ -150,6 +150,7 @@ json_t *dashboard_get_redrive_count(struct ctl_queue *q, const struct dashboard_
     }
     json_t *answer = count_reply(s, a, &s->redrive.jobs);
     ctl_json_set_number(answer, "of_symfony", s->redrive.of_symfony);
+    ctl_json_set_number(answer, "from_outside", s->redrive.from_outside);
     return answer;
 }
 

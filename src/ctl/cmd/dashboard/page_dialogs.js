@@ -2,7 +2,7 @@
 
 import { $, setText } from "./page_draw.js";
 import { api, refresh, view } from "./page_state.js";
-import { SYMFONY_ADVICE, count, number } from "./page_text.js";
+import { OUTSIDE_ADVICE, SYMFONY_ADVICE, count, number } from "./page_text.js";
 
 const TOAST_MS = 8000;
 
@@ -70,8 +70,9 @@ export async function redriveJobs(which, description, example = "") {
   const counted = await countJobs("redrive-count", which);
   const what = `${count(counted.count, "job")} ${description}`;
   const effect = `${example && `${example}\n\n`}Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.`;
-  if (!counted.count) return counted.of_symfony ? SYMFONY_ADVICE : "There is no such buried or dead-lettered job.";
-  if (await agrees("Redrive", what, counted.of_symfony ? `${effect} ${SYMFONY_ADVICE}` : effect)) {
+  const skipped = [counted.of_symfony && SYMFONY_ADVICE, counted.from_outside && OUTSIDE_ADVICE].filter(Boolean);
+  if (!counted.count) return skipped.join(" ") || "There is no such buried or dead-lettered job.";
+  if (await agrees("Redrive", what, [effect, ...skipped].join(" "))) {
     return runBatches("redrive", counted, `Redriving ${what}`, "Redrove");
   }
 }

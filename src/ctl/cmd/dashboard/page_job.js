@@ -4,7 +4,7 @@ import { agrees, showDialog } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { linkTo, updateAddress } from "./page_links.js";
 import { api, view } from "./page_state.js";
-import { CAUSES, SYMFONY_ADVICE, count, endOf, indentJson, number, time, timeOfDay, visible } from "./page_text.js";
+import { CAUSES, OUTSIDE_ADVICE, SYMFONY_ADVICE, count, endOf, indentJson, number, time, timeOfDay, visible } from "./page_text.js";
 
 const REFRESH_MS = 2000;
 
@@ -84,11 +84,12 @@ function drawJob(job) {
   drawFacts(job);
   drawSteps(job);
   setText($("job-body"), indentJson(job.text));
+  const isFromOutside = $("namespace").textContent && job.failure?.cause !== "exception"; // a namespace sees no such origin
   const notes = [
     job.truncated && (exists ? `This is the start; 'coolbeans show ${job.id}' has it all.` : "The history has only this start of the body."),
     job.steps_dropped && `${count(job.steps_dropped, "step")} from the middle of the timeline were not kept.`,
     job.may_lack_steps && "Steps may be missing, because the job is older than the complete part of the history.",
-    job.failure?.condition === "failed" && !job.can_redrive && SYMFONY_ADVICE,
+    job.failure?.condition === "failed" && !job.can_redrive && !job.origin && (isFromOutside ? OUTSIDE_ADVICE : SYMFONY_ADVICE),
   ];
   setText($("job-note"), notes.filter(Boolean).join(" "));
   $("job-kick").disabled = !["buried", "delayed"].includes(job.state);

@@ -37,6 +37,7 @@ export function timeOfDay(ms, withMs = false) {
 }
 
 export const SYMFONY_ADVICE = "Only Symfony can retry its failed messages: run 'bin/console messenger:failed:retry'.";
+export const OUTSIDE_ADVICE = "Only an operator can redrive dead letters from outside the namespace.";
 
 export const CAUSES = {
   ttr: "TTR expired",
