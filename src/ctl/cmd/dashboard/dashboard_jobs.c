@@ -4,7 +4,6 @@
 
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
-#include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_groups.h"
@@ -13,17 +12,10 @@
 #include "ctl/jobs/ctl_record.h"
 #include "ctl/jobs/ctl_redrive.h"
 
-/* Limits one request of a search that the page continues, so that other pages get their turn. */
-#define SEARCH_NS (200 * CB_NS_PER_MS)
 #define JOBS_SHOWN 25
 #define FAILURES_MAX 1000 /* of one request */
 #define PREVIEW_BYTES 200
 #define BODY_BYTES 65536 /* more makes a browser slow; 'coolbeans show' has it all */
-
-static uint64_t search_end_ns(const struct dashboard_args *a)
-{
-    return a->allows_partial ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
-}
 
 /* ---- kinds of failures ---- */
 
@@ -84,31 +76,34 @@ static bool may_lack_error(const struct dashboard_args *a, const struct wire_job
     return ctl_history_may_lack_error(ctl_queue_history(a->overview->queue), job);
 }
 
-struct kinds {
-    uint64_t by_error, by_group;
+struct failure {
+    struct ctl_body_type type;
+    struct ctl_payload_text stamped;
+    struct cb_span line;         /* of the error; it may point into `stamped` */
+    uint64_t by_error, by_group; /* its kinds, which fit in a double and are not 0 */
 };
 
-/* The numbers fit in a double, and are not 0. */
-static struct kinds kinds_of(const struct dashboard_args *a, const struct wire_job_row *job)
+static void
+read_failure(struct failure *f, const struct dashboard_args *a, const struct wire_job_row *job)
 {
-    struct ctl_payload_text stamped;
-    const struct ctl_body_type type = ctl_body_type(job->body);
-    struct cb_span line = ctl_record_error_line(ctl_failure_error(job, &stamped));
+    f->type = ctl_body_type(job->body);
+    f->line = ctl_record_error_line(ctl_failure_error(job, &f->stamped));
     struct cb_span tube = job->tube.len > 0 ? job->tube : cb_span_str(a->tube);
-    uint64_t of_type = hash_next(hash_next(0, tube), cb_span_str(type.name));
+    uint64_t of_type = hash_next(hash_next(0, tube), cb_span_str(f->type.name));
     uint64_t by_error =
-        line.len > 0 ? hash_error(of_type, line)
-                     : cb_hash_u64(of_type + 2 * (uint64_t)job->cause + may_lack_error(a, job));
-    uint64_t by_group = hash_next(hash_next(1, tube), job->group);
-    return (struct kinds){by_error >> 12 | 1, by_group >> 12 | 1};
+        f->line.len > 0 ? hash_error(of_type, f->line)
+                        : cb_hash_u64(of_type + 2 * (uint64_t)job->cause + may_lack_error(a, job));
+    f->by_error = by_error >> 12 | 1;
+    f->by_group = hash_next(hash_next(1, tube), job->group) >> 12 | 1;
 }
 
 static bool has_kind(const void *data, const struct wire_job_row *job)
 {
     const struct dashboard_args *a = data;
-    const struct kinds kinds = kinds_of(a, job);
+    struct failure f;
+    read_failure(&f, a, job);
     return job->condition == CB_CONDITION_FAILED &&
-           (kinds.by_error == a->kind || kinds.by_group == a->kind);
+           (f.by_error == a->kind || f.by_group == a->kind);
 }
 
 struct ctl_filter dashboard_filter(const struct dashboard_args *a)
@@ -147,18 +142,17 @@ static void add_job(void *data, const struct wire_job_row *job)
 static void add_failure(void *data, const struct wire_job_row *job)
 {
     const struct listing *l = data;
-    const struct kinds kinds = kinds_of(l->args, job);
-    const struct ctl_body_type type = ctl_body_type(job->body);
-    struct ctl_payload_text stamped;
-    struct cb_span line = ctl_record_error_line(ctl_failure_error(job, &stamped));
-    line = ctl_text_whole_characters(cb_span(line.ptr, cb_min(line.len, PREVIEW_BYTES)), line.len);
+    struct failure f;
+    read_failure(&f, l->args, job);
+    struct cb_span line = ctl_text_whole_characters(
+        cb_span(f.line.ptr, cb_min(f.line.len, PREVIEW_BYTES)), f.line.len);
     json_array_append_new(
         l->jobs,
-        json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b,s:b}", "by_error", (json_int_t)kinds.by_error,
-                  "by_group", (json_int_t)kinds.by_group, "tube", ctl_json_any_text(job->tube),
-                  "type", type.name, "error", ctl_json_any_text(line), "cause",
-                  ctl_failure_of(job).cause, "group", ctl_json_any_text(job->group), "can_redrive",
-                  ctl_redrive_applies(job), "may_lack_error", may_lack_error(l->args, job)));
+        json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b,s:b}", "by_error", (json_int_t)f.by_error,
+                  "by_group", (json_int_t)f.by_group, "tube", ctl_json_any_text(job->tube), "type",
+                  f.type.name, "error", ctl_json_any_text(line), "cause", ctl_failure_of(job).cause,
+                  "group", ctl_json_any_text(job->group), "can_redrive", ctl_redrive_applies(job),
+                  "may_lack_error", may_lack_error(l->args, job)));
 }
 
 static json_t *list_jobs(struct ctl_queue *q,
@@ -170,10 +164,8 @@ static json_t *list_jobs(struct ctl_queue *q,
     struct listing l = {a, json_array()};
     const struct ctl_filter filter = dashboard_filter(a);
     query.from = a->from;
-    q->grep_until_ns = search_end_ns(a);
     q->adds_errors = query.condition != CB_CONDITION_NONE;
     bool ok = ctl_queue_grep(q, &query, &filter, limit, add, &l);
-    q->grep_until_ns = 0;
     q->adds_errors = false;
     json_t *answer =
         ok ? json_pack("{s:O,s:I}", "jobs", l.jobs, "next", (json_int_t)query.from) : NULL;
@@ -216,7 +208,7 @@ json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args 
     struct ctl_history_listing l = {.query.from = a->from,
                                     .filter = &filter,
                                     .limit = JOBS_SHOWN,
-                                    .until_ns = search_end_ns(a)};
+                                    .until_ns = q->grep_until_ns};
     json_t *jobs = json_array();
     (void)snprintf(l.query.tube, sizeof(l.query.tube), "%s", a->tube);
     json_t *answer =

@@ -1,7 +1,6 @@
 /* The commands namespace set and namespace list. */
 #include <inttypes.h>
 
-#include "common/base/cb_namespace.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
@@ -38,12 +37,7 @@ static bool parse_set(struct cli *cli, struct cb_command *out)
 {
     struct cb_policy p = {0};
     struct cb_span name = cb_span_str(cli->operands[0]);
-    if (!cb_namespace_is_valid(name)) {
-        cb_buf_append_str(&cli->error, "invalid namespace '");
-        ctl_text_preview(&cli->error, name, name.len, CTL_TYPED_MAX);
-        cb_buf_printf(&cli->error,
-                      "'; it is named like a tube, but without '/' and in at most %d bytes",
-                      CB_NAMESPACE_NAME_MAX);
+    if (!ctl_text_check_namespace(cli->operands[0], &cli->error)) {
         return false;
     }
     for (char **word = cli->operands + 1; *word != NULL; word++) {
@@ -151,7 +145,7 @@ static void print_table(struct cli *cli, const struct wire_namespace_page *page)
 {
     struct cli_table table = {.align = "<>"};
     if (page->n_namespaces == 0) {
-        fprintf(stderr, "%s has had a client or a cap yet.\n",
+        fprintf(stderr, "%s has had a client, a cap, an import or a restore yet.\n",
                 cli->ns != NULL ? "No namespace of this name" : "No namespace");
         return;
     }
@@ -192,9 +186,9 @@ static enum cli_exit run_list(struct cli *cli)
 const struct cli_command cmd_namespace_list = {
     .name = "namespace list",
     .summary = "show what each namespace uses, and its caps",
-    .description = "Lists the namespaces that have had a client or a cap, and one row for "
-                   "everything outside them. A dead letter counts toward the namespace that it "
-                   "came from.",
+    .description = "Lists the namespaces that have had a client, a cap, or an import or restore "
+                   "with --namespace, and one row for everything outside them. A dead letter "
+                   "counts toward the namespace that it came from.",
     .examples = "coolbeans namespace list",
     .effect = CLI_READS,
     .scope = CLI_SCOPED,
