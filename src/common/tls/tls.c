@@ -16,7 +16,7 @@ const char *tls_mode_name(enum tls_mode mode)
     return mode_names[mode];
 }
 
-bool tls_mode_parse(const char *text, enum tls_mode *out)
+static bool tls_mode_parse(const char *text, enum tls_mode *out)
 {
     for (enum tls_mode mode = TLS_MODE_ALLOW; mode <= TLS_MODE_REQUIRE; mode++) {
         if (strcmp(text, mode_names[mode]) == 0) {
@@ -267,32 +267,11 @@ static bool check_as_peers_will(struct tls *t, const struct material *m, struct 
            (t->role != TLS_ROLE_NODE || check_chain(t, m, X509_PURPOSE_SSL_SERVER, error));
 }
 
-/* Either may be NULL. */
-static char *to_pem(const STACK_OF(X509) * certs, const EVP_PKEY *key)
-{
-    struct cb_buf pem = CB_BUF_NULL;
-    for (int i = 0; i < sk_X509_num(certs); i++) {
-        tls_x509_write(sk_X509_value(certs, i), &pem);
-    }
-    if (key != NULL) {
-        tls_x509_write_key(key, &pem);
-    }
-    cb_buf_append(&pem, "", 1);
-    char *text = cb_memdup(cb_buf_span(&pem).ptr, cb_buf_len(&pem));
-    cb_buf_fini(&pem);
-    return text;
-}
-
 static bool load(struct tls *t, const struct tls_config *config, struct cb_buf *error)
 {
     struct material m = {0};
     bool ok = read_material(&m, config, t, error) && fill_context(t, &m, error) &&
               (t->role == TLS_ROLE_NONE || check_as_peers_will(t, &m, error));
-    if (ok) {
-        t->pem.cert = to_pem(m.chain, NULL);
-        t->pem.key = to_pem(NULL, m.key);
-        t->pem.ca = m.cas != NULL ? to_pem(m.cas, NULL) : NULL;
-    }
     tls_x509_free_all(m.chain);
     t->cas = m.cas;
     EVP_PKEY_free(m.key);
@@ -341,9 +320,6 @@ void tls_close(struct tls *t)
     SSL_CTX_free(t->context); /* streams hold references of their own */
     tls_x509_free_all(t->cas);
     tls_revocation_fini(t);
-    cb_free(t->pem.cert);
-    cb_free(t->pem.key);
-    cb_free(t->pem.ca);
     cb_free(t->path);
     cb_free(t->key_path);
     cb_free(t->ca_path);
@@ -456,9 +432,4 @@ uint64_t tls_expires_s(const struct tls *t)
 uint64_t tls_renew_by_s(const struct tls *t)
 {
     return t != NULL ? t->renew_by_s : 0;
-}
-
-const struct tls_pem *tls_pem_get(const struct tls *t)
-{
-    return &t->pem;
 }

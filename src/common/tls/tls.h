@@ -72,15 +72,4 @@ uint64_t tls_renewal_time_s(uint64_t not_before_s, uint64_t not_after_s);
  * be called as often as convenient: it speaks once a day. */
 void tls_remind(struct tls *t, uint64_t now_s);
 
-/* For a library that has a TLS of its own. Valid until the next reload. */
-struct tls_pem {
-    char *cert;
-    char *key;
-    char *ca;
-};
-
-const struct tls_pem *tls_pem_get(const struct tls *t);
-
-CB_MUST_USE bool tls_mode_parse(const char *text, enum tls_mode *out);
-
 #endif

@@ -30,7 +30,6 @@ struct tls {
     SSL_CTX *context;
     STACK_OF(X509) * cas;   /* those in the context's store; NULL: peers need no certificate */
     struct tls_list *lists; /* the revocation lists; only with TLS_ROLE_NONE */
-    struct tls_pem pem;     /* `ca` NULL: peers need no certificate */
     struct tls_identity identity;
     uint64_t valid_from_s;
     uint64_t renew_by_s;

@@ -129,7 +129,7 @@ static void create_session(struct tls_stream *s)
     CB_ASSERT(s->ssl != NULL);
     SSL_set_app_data(s->ssl, s);
     SSL_set_bio(s->ssl, bio, bio);
-    if (s->tls->pem.ca != NULL) {
+    if (s->tls->cas != NULL) {
         SSL_set_verify(s->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, on_verify);
     }
     tls_unlock();
