@@ -30,9 +30,6 @@ struct store_error {
     int code;                   /* the errno that caused it, or 0 */
 };
 
-/* "corrupt", "locked", ...: for logs. */
-const char *store_result_name(enum store_result result);
-
 /* Writes the sentence and returns `result`. `err` may be NULL. */
 enum store_result
 store_fail(struct store_error *err, enum store_result result, const char *fmt, ...) CB_PRINTF(3, 4);

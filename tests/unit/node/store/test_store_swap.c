@@ -110,7 +110,7 @@ static void make_old_state(struct rig *r)
 static void must(enum store_result result)
 {
     if (result != STORE_OK) {
-        fprintf(stderr, "child: %s\n", store_result_name(result));
+        fprintf(stderr, "child: store_result %d\n", (int)result);
         _exit(1);
     }
 }
