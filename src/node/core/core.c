@@ -232,12 +232,11 @@ const struct store_meta *core_durable(const struct core *c)
     return &c->flushes.durable;
 }
 
-struct replica_applied core_stored_applied(const struct core *c)
+struct timeline_entry core_stored_applied(const struct core *c)
 {
     const struct store_meta *m = &c->flushes.durable;
     bool is_last = m->index == jsm_index(c->machine);
-    return (struct replica_applied){m->index, m->term,
-                                    is_last ? jsm_entry_checksum(c->machine) : 0};
+    return (struct timeline_entry){m->index, m->term, is_last ? jsm_entry_checksum(c->machine) : 0};
 }
 
 struct replica_mark core_stored_appended(const struct core *c)

@@ -183,7 +183,7 @@ void core_destroy(struct core *c);
 void core_commit_rest(struct core *c);
 
 /* The pairs that replica_config wants. */
-struct replica_applied core_stored_applied(const struct core *c);
+struct timeline_entry core_stored_applied(const struct core *c);
 struct replica_mark core_stored_appended(const struct core *c);
 /* For replica_create. */
 void core_replica_events(struct core *c, struct replica_events *out);

@@ -99,8 +99,8 @@ static void on_loaded(void *arg)
                      : in->err.text);
     }
     cb_log(CB_LOG_INFO, "install.loaded", "index=%" PRIu64, in->meta.index);
-    replica_install_done(c->replica, (struct replica_applied){in->meta.index, in->meta.term,
-                                                              jsm_entry_checksum(in->machine)});
+    replica_install_done(c->replica, (struct timeline_entry){in->meta.index, in->meta.term,
+                                                             jsm_entry_checksum(in->machine)});
 }
 
 /* Two states would not fit into memory, so the old one goes first. Its database stays until the new

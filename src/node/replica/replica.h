@@ -23,6 +23,7 @@
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
+#include "node/timeline/timeline.h"
 
 struct histogram;
 struct log_disk;
@@ -48,13 +49,6 @@ struct replica_mark {
     uint64_t term;  /* 0: not known */
 };
 
-/* The last entry of the owner's state. */
-struct replica_applied {
-    uint64_t index;    /* 0: none */
-    uint64_t term;     /* 0: not known */
-    uint32_t checksum; /* as in struct replica_entry; 0: not known */
-};
-
 struct replica_config {
     /* Copied by replica_create. What a first configuration is made of; once there is one it alone
      * says who the members are, and these where a member is found that it does not know yet. Roles
@@ -69,9 +63,9 @@ struct replica_config {
     uint64_t log_bytes;  /* highest limit for the entries kept: see replica_limit_log */
     size_t segment_size; /* of the log's files; 0: CB_RAFT_SEGMENT_SIZE */
     unsigned inflight_max;
-    uint32_t seed;                  /* of the election timeouts; 0: libraft's own */
-    struct replica_applied applied; /* up to where the owner's stored state goes */
-    struct replica_mark appended;   /* what the owner had stored of replica_appended */
+    uint32_t seed;                 /* of the election timeouts; 0: libraft's own */
+    struct timeline_entry applied; /* up to where the owner's stored state goes */
+    struct replica_mark appended;  /* what the owner had stored of replica_appended */
 };
 
 /* The defaults; members, marks and seed are empty. */
@@ -232,7 +226,7 @@ uint64_t replica_leader_silent_ms(struct replica *r);
 void replica_state_asked(struct replica *r, uint64_t id);
 /* `applied`: up to where the state goes from now on. It may be below the mark of install_state when
  * only entries of libraft's own lie between. */
-void replica_install_done(struct replica *r, struct replica_applied applied);
+void replica_install_done(struct replica *r, struct timeline_entry applied);
 
 /* The end of what is durable in the log here: its last record, by a number that only rises, and the
  * term of the last entry. The owner stores it with each commit of its state, so that a log which

@@ -164,10 +164,9 @@ static const struct claim *own_claim(struct replica *r)
         timeline_lead(&own->timeline, own->term);
     }
     own->committed = committed_index(r);
-    const struct replica_applied last = r->applied;
+    const struct timeline_entry last = r->applied;
     bool is_ahead = last.term != 0 && last.index > own->committed;
-    own->state = is_ahead ? (struct claim_state){last.index, last.term, last.checksum}
-                          : (struct claim_state){0};
+    own->state = is_ahead ? last : (struct timeline_entry){0};
     own->members_index = replica_members_index(r);
     own->members_are_committed =
         replica_members_are_committed(r) || own->members_index <= own->committed;
@@ -241,7 +240,7 @@ static uint64_t compare_sample(const struct replica *r, struct replica_claimant 
  * entry. Returns that entry's index if the claim rules it out, otherwise 0. */
 static uint64_t compare_state(const struct replica *r, struct replica_claimant *c)
 {
-    const struct claim_state last = r->history.own.state;
+    const struct timeline_entry last = r->history.own.state;
     const struct claim_sample sample = c->claim.sample;
     if (last.checksum != 0 && last.index >= c->unproven && sample.index == last.index &&
         sample.checksum == last.checksum) {
@@ -437,7 +436,7 @@ static bool is_known_leader(struct replica *r, struct replica_claimant *c, uint6
  * that too, but it may be older than a fetched state. */
 static bool contradicts_state(const struct replica *r, const struct raft_append_entries *a)
 {
-    const struct replica_applied last = r->applied;
+    const struct timeline_entry last = r->applied;
     if (last.checksum == 0 || a->term < raft_current_term(&r->raft) ||
         last.index <= a->prev_log_index || last.index - a->prev_log_index > a->n_entries) {
         return false;

@@ -142,14 +142,14 @@ struct replica {
     bool leads;     /* replica_alone.c: as of the last call into libraft */
 
     /* replica_propose.c */
-    struct cb_list requests;        /* struct request: raft_apply's own, oldest first */
-    uint64_t proposed_ms;           /* when the last of them was made */
-    struct replica_applied applied; /* up to where the owner's state goes */
-    uint64_t delivered;             /* the last index that libraft gave to the fsm */
-    uint64_t live_above;            /* what the log held at start */
-    struct replica_view view;       /* as last told */
-    uint64_t led_term;              /* the last one that is known to have had a leader */
-    uint64_t led_since_ms;          /* when that leader became known */
+    struct cb_list requests;       /* struct request: raft_apply's own, oldest first */
+    uint64_t proposed_ms;          /* when the last of them was made */
+    struct timeline_entry applied; /* up to where the owner's state goes */
+    uint64_t delivered;            /* the last index that libraft gave to the fsm */
+    uint64_t live_above;           /* what the log held at start */
+    struct replica_view view;      /* as last told */
+    uint64_t led_term;             /* the last one that is known to have had a leader */
+    uint64_t led_since_ms;         /* when that leader became known */
     struct raft_transfer transfer;
 
     /* replica_disk.c */
@@ -191,8 +191,8 @@ struct replica {
     struct replica_put put;
     struct replica_mark snapshot; /* the last one that was stored, and what the log keeps with it */
     struct cb_buf snapshot_bytes;
-    struct replica_applied install_applied; /* where the state being installed goes */
-    uint64_t durable;                       /* as the owner told */
+    struct timeline_entry install_applied; /* where the state being installed goes */
+    uint64_t durable;                      /* as the owner told */
     struct replica_peer peers[CB_CLUSTER_NODES_MAX];
     struct cb_list tells; /* replica_behind.c: InstallSnapshots on their way */
     bool is_pinned;       /* the log is kept for a member that fetches the state */

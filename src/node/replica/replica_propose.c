@@ -159,7 +159,7 @@ int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void 
                     "disk or the memory is faulty, or the entry was written at another index. %s",
                     index, term, cb_recovery_advice());
     }
-    r->applied = (struct replica_applied){index, term, e.checksum};
+    r->applied = (struct timeline_entry){index, term, e.checksum};
     r->counters.entries_applied++;
     r->events.apply(r->events.data, &e);
     return 0;

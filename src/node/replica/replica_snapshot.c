@@ -197,7 +197,7 @@ void replica_durable(struct replica *r, uint64_t index)
     }
 }
 
-void replica_install_done(struct replica *r, struct replica_applied applied)
+void replica_install_done(struct replica *r, struct timeline_entry applied)
 {
     struct replica_put *p = &r->put;
     CB_ASSERT(p->active && p->install && !p->state_ready);

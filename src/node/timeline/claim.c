@@ -53,7 +53,7 @@ uint64_t claim_conflict(const struct claim *a, const struct claim *b)
     return 0;
 }
 
-bool claim_excludes(const struct claim *c, struct claim_state state, uint64_t current_term)
+bool claim_excludes(const struct claim *c, struct timeline_entry state, uint64_t current_term)
 {
     const struct timeline *t = &c->timeline;
     uint64_t newest = timeline_newest_term(t);
@@ -185,7 +185,7 @@ bool claim_decode(struct claim *c, struct cb_span bytes)
     c->has_shrunk = (flags & HAS_SHRUNK) != 0;
     c->sample.index = cb_get_varint_max(&in, c->timeline.last_index);
     c->sample.checksum = cb_get_u32(&in);
-    c->state = (struct claim_state){0};
+    c->state = (struct timeline_entry){0};
     if ((flags & HAS_STATE) != 0) {
         c->state.index = cb_get_varint(&in);
         c->state.term = cb_get_varint(&in);

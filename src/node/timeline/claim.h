@@ -17,13 +17,6 @@ struct claim_sample {
     uint32_t checksum;
 };
 
-/* The last entry of a member's state, while its log lacks that entry. */
-struct claim_state {
-    uint64_t index; /* 0: the state is not ahead of the log */
-    uint64_t term;
-    uint32_t checksum; /* 0: not known. It is not sent */
-};
-
 struct claim {
     struct timeline timeline;
     uint64_t term;      /* the member's current term */
@@ -40,7 +33,8 @@ struct claim {
      * reset to a snapshot with memory continues its term a second time, which its timeline does not
      * show. */
     struct claim_sample sample;
-    struct claim_state state;
+    /* The last entry of its state, while its log lacks that entry. The checksum is not sent. */
+    struct timeline_entry state;
 };
 
 /* Returns the first index at which the claims conflict, or 0. Logs that only differ in entries that
@@ -49,7 +43,7 @@ uint64_t claim_conflict(const struct claim *a, const struct claim *b);
 
 /* Returns true if `c` rules out the last entry of the caller's `state`, which is committed. The
  * caller is in `current_term`. */
-bool claim_excludes(const struct claim *c, struct claim_state state, uint64_t current_term);
+bool claim_excludes(const struct claim *c, struct timeline_entry state, uint64_t current_term);
 
 struct claim_from {
     uint64_t id;

@@ -16,6 +16,13 @@
 /* Older terms are forgotten. */
 #define TIMELINE_TERMS_MAX 256
 
+/* Identifies one entry of a log. */
+struct timeline_entry {
+    uint64_t index;    /* 0: none */
+    uint64_t term;     /* 0: not known */
+    uint32_t checksum; /* of its command; 0: not known */
+};
+
 struct timeline_term {
     uint64_t term;
     uint64_t first;    /* the index at which it begins; it ends where the next one begins */

@@ -48,7 +48,7 @@ struct replica {
     bool is_indexed;         /* the same */
     uint64_t state_asked_by; /* the last member */
     unsigned installs;
-    struct replica_applied install_applied;
+    struct timeline_entry install_applied;
     uint64_t heir; /* the last one that it was to hand over to */
     unsigned transfers;
 };

@@ -167,7 +167,7 @@ void replica_state_asked(struct replica *r, uint64_t id)
     r->state_asked_by = id;
 }
 
-void replica_install_done(struct replica *r, struct replica_applied applied)
+void replica_install_done(struct replica *r, struct timeline_entry applied)
 {
     r->installs++;
     r->install_applied = applied;

@@ -32,7 +32,7 @@ static void on_apply(void *data, const struct replica_entry *e)
     struct member *m = data;
     assert_true(e->index > m->state.applied.index);
     assert_true(e->term >= m->state.applied.term);
-    m->state.applied = (struct replica_applied){e->index, e->term, e->checksum};
+    m->state.applied = (struct timeline_entry){e->index, e->term, e->checksum};
     m->state.digest = cb_hash_seeded(e->bytes.ptr, e->bytes.len, m->state.digest);
     m->state.count++;
     m->live += e->live;

@@ -10,7 +10,7 @@
 #define HARNESS_SLOTS 5   /* with those that a test adds */
 
 struct toy_state {
-    struct replica_applied applied;
+    struct timeline_entry applied;
     uint64_t digest;
     uint64_t count;
 };

@@ -120,7 +120,7 @@ static void an_old_majority_does_not_overwrite_a_shrunken_one(void **state)
     change_members(leader, old[1]);
     change_members(leader, old[2]);
     cluster_write(&c, leader, 5);
-    const struct replica_applied last = leader->state.applied;
+    const struct timeline_entry last = leader->state.applied;
     crash_all();
     for (size_t i = 0; i < 3; i++) {
         reset(old[i], copies[i]);

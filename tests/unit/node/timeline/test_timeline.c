@@ -78,7 +78,7 @@ static bool excludes(const char *log, uint64_t its_term, uint64_t current_term)
 {
     struct claim c = claim_of(log);
     c.term = its_term;
-    return claim_excludes(&c, (struct claim_state){.index = 3, .term = 2}, current_term);
+    return claim_excludes(&c, (struct timeline_entry){.index = 3, .term = 2}, current_term);
 }
 
 static void a_state_is_excluded_only_by_entries_that_stay(void **state)
@@ -99,7 +99,7 @@ static bool sample_excludes(const char *log, uint32_t sample)
 {
     struct claim c = claim_of(log);
     c.sample = (struct claim_sample){3, sample};
-    return claim_excludes(&c, (struct claim_state){3, 2, 'b'}, 4);
+    return claim_excludes(&c, (struct timeline_entry){3, 2, 'b'}, 4);
 }
 
 static void or_by_another_entry_with_its_index_and_term(void **state)
@@ -277,7 +277,7 @@ static void the_stored_form_is_read(void **state)
     timeline_encode(&c.timeline, &bytes);
     assert_true(cb_span_eq(cb_buf_span(&bytes), cb_span(stored, sizeof(stored))));
     cb_buf_clear(&bytes);
-    c.state = (struct claim_state){.index = 7, .term = 4};
+    c.state = (struct timeline_entry){.index = 7, .term = 4};
     claim_encode(&c, &bytes);
     for (size_t len = 0; len <= cb_buf_len(&bytes); len++) {
         assert_int_equal(claim_decode(&c, cb_span(cb_buf_span(&bytes).ptr, len)),
