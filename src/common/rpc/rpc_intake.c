@@ -17,7 +17,7 @@
 #define SILENCE_NS (3 * CB_NS_PER_S)
 
 /* RFC 9113, 4.1 and 6.9 */
-enum { TYPE_AT = 3, STREAM_AT = 5, HEADER_LEN = 9, UPDATE_LEN = 13, TYPE_WINDOW_UPDATE = 8 };
+enum { STREAM_AT = 5, HEADER_LEN = 9, UPDATE_LEN = 13 };
 
 struct rpc_intake {
     /* Under the lock. */
@@ -127,11 +127,29 @@ static void release(struct rpc_intake *in, uint32_t new_credit, struct cb_buf *o
     }
 }
 
-static uint32_t number_at(const struct rpc_intake *in, size_t at)
+static uint32_t number_at(const uint8_t *at)
 {
     uint32_t number;
-    memcpy(&number, in->head + at, sizeof number);
+    memcpy(&number, at, sizeof number);
     return ntohl(number);
+}
+
+static bool is_update(const uint8_t *frame)
+{
+    static const uint8_t length_and_type[] = {0, 0, 4, 8};
+    return memcmp(frame, length_and_type, sizeof length_and_type) == 0;
+}
+
+uint64_t rpc_intake_credit(struct cb_span bytes)
+{
+    uint64_t credit = 0;
+    for (size_t at = 0; at < bytes.len; at += UPDATE_LEN) {
+        if (bytes.len - at < UPDATE_LEN || !is_update(bytes.ptr + at)) {
+            return 0;
+        }
+        credit += number_at(bytes.ptr + at + HEADER_LEN);
+    }
+    return credit;
 }
 
 static void take_head_byte(struct rpc_intake *in, uint8_t byte, struct cb_buf *out)
@@ -139,13 +157,13 @@ static void take_head_byte(struct rpc_intake *in, uint8_t byte, struct cb_buf *o
     in->head[in->head_len++] = byte;
     if (in->head_len == UPDATE_LEN) {
         cb_buf_append(&in->withheld, in->head, UPDATE_LEN);
-        release(in, number_at(in, HEADER_LEN), out);
+        release(in, number_at(in->head + HEADER_LEN), out);
         in->head_len = 0;
     } else if (in->head_len == HEADER_LEN &&
-               (in->head[TYPE_AT] != TYPE_WINDOW_UPDATE || number_at(in, STREAM_AT) == 0)) {
+               (!is_update(in->head) || number_at(in->head + STREAM_AT) == 0)) {
         release(in, 0, out);
         cb_buf_append(out, in->head, HEADER_LEN);
-        in->rest = number_at(in, 0) >> 8;
+        in->rest = number_at(in->head) >> 8;
         in->head_len = 0;
     }
 }

@@ -20,6 +20,9 @@ struct rpc_intake *rpc_intake_create(unsigned turns);
 /* Appends gRPC's output to `out`, without the window updates that must wait. Returns true if any
  * wait; then call it again soon, also without bytes. */
 bool rpc_intake_filter(struct rpc_intake *in, struct cb_span bytes, struct cb_buf *out);
+/* Returns the sum of the increments if `bytes` are only window updates, or else 0. The tail of a
+ * message can look the same. */
+uint64_t rpc_intake_credit(struct cb_span bytes);
 
 /* These do nothing for NULL. Each stream holds a reference, and nothing is limited without one. */
 void rpc_intake_ref(struct rpc_intake *in);

@@ -91,25 +91,6 @@ static void pass_on(struct rpc_pump *p)
     }
 }
 
-/* Returns the sum of the increments if `bytes` are only WINDOW_UPDATE frames (RFC 9113, 6.9), or
- * else 0. The tail of a message can look the same, which only delays it. */
-static uint64_t window_credit(struct cb_span bytes)
-{
-    enum { FRAME_LEN = 13, INCREMENT_AT = 9 };
-    static const uint8_t length_and_type[] = {0, 0, 4, 8};
-    uint64_t credit = 0;
-    for (size_t at = 0; at < bytes.len; at += FRAME_LEN) {
-        uint32_t increment;
-        if (bytes.len - at < FRAME_LEN ||
-            memcmp(bytes.ptr + at, length_and_type, sizeof length_and_type) != 0) {
-            return 0;
-        }
-        memcpy(&increment, bytes.ptr + at + INCREMENT_AT, sizeof increment);
-        credit += ntohl(increment);
-    }
-    return credit;
-}
-
 static void encrypt_held(struct rpc_pump *p)
 {
     tls_stream_write(p->tls, cb_buf_span(&p->held));
@@ -126,7 +107,7 @@ static void on_hold_timer(uv_timer_t *timer)
 
 static void encrypt_or_hold(struct rpc_pump *p, struct cb_span bytes)
 {
-    uint64_t credit = window_credit(bytes);
+    uint64_t credit = rpc_intake_credit(bytes);
     if (credit == 0 && p->held_credit == 0) {
         tls_stream_write(p->tls, bytes);
         return;
