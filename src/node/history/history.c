@@ -10,9 +10,8 @@
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
 
-/* Events wait this long, so that most jobs are written only once. */
 #define TICK_MS 200
-/* Events wait as long, so that most jobs end within one batch and are written only once. */
+/* Events wait this long, so that most jobs end within one batch and are written only once. */
 #define UPKEEP_MS 1000
 /* A task that takes longer has hung, and calls must not wait for it. */
 #define HUNG_MS 3000
