@@ -236,30 +236,36 @@ void jobs_page_of_schedules(const struct jsm *machine,
                             const struct wire_schedule_query *q,
                             struct cb_buf *out)
 {
-    struct wire_schedule_page page = {.version = jsm_read_schedules(machine)->version};
-    struct jobs_scope_schedule *all = jobs_scope_schedules(machine, ns, &page.total);
+    const struct jsm_schedules_view *all = jsm_read_schedules(machine);
+    struct wire_schedule_page page = {.version = all->version, .total = all->n};
+    struct cb_span from = cb_span_str(q->from);
+    /* A namespace has its own names and order, so only the whole cluster's page can seek. */
+    struct jobs_scope_schedule *own =
+        ns.len > 0 ? jobs_scope_schedules(machine, ns, &page.total) : NULL;
     struct cb_buf rows = CB_BUF_NULL;
     uint32_t left = q->limit != 0 ? q->limit : page.total;
-    for (const struct jobs_scope_schedule *s = all; s < all + page.total; s++) {
-        if (cb_schedule_compare_names(s->name, cb_span_str(q->from)) < 0) {
+    for (uint32_t i = own != NULL ? 0 : jsm_schedule_seek(machine, from); i < page.total; i++) {
+        const struct jsm_schedule_view *s =
+            own != NULL ? own[i].view : jsm_read_schedule(machine, i);
+        struct cb_schedule definition = s->definition;
+        definition.name = own != NULL ? own[i].name : definition.name;
+        if (cb_schedule_compare_names(definition.name, from) < 0) {
             continue;
         }
         if (left-- == 0 || cb_buf_len(&rows) >= JOBS_PAGE_BYTES) {
-            memcpy(page.next, s->name.ptr, s->name.len);
+            memcpy(page.next, definition.name.ptr, definition.name.len);
             break;
         }
-        struct cb_schedule definition = s->view->definition;
-        definition.name = s->name;
         definition.tube = cb_namespace_strip(ns, definition.tube);
         cb_schedule_put(&rows, &definition);
-        cb_schedule_progress_put(&rows, &s->view->progress);
-        add_last_job(&page, machine, ns, s->view->progress.last_job);
+        cb_schedule_progress_put(&rows, &s->progress);
+        add_last_job(&page, machine, ns, s->progress.last_job);
     }
     page.schedules = cb_buf_span(&rows);
     wire_schedule_page_encode(&page, out);
     wire_schedule_page_fini(&page);
     cb_buf_fini(&rows);
-    cb_free(all);
+    cb_free(own);
 }
 
 /* ---- workers ---- */

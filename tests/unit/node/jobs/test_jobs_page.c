@@ -9,6 +9,8 @@
 
 #include "ctl/jobs/ctl_tubes.h"
 #include "node/jobs/jobs_page.h"
+#include "node/jsm/jsm_schedule.h"
+#include "node/jsm/jsm_seed.h"
 #include "support/jsm_script.h"
 #include "support/jsm_store.h"
 
@@ -117,6 +119,47 @@ static void a_page_waits_for_bodies_without_the_machine(void **state)
     jsm_script_destroy(s);
 }
 
+/* Checks a page of one schedule. */
+static void expect_schedule(const struct jsm *m,
+                            const char *ns,
+                            struct wire_schedule_query query,
+                            const char *name,
+                            const char *next)
+{
+    struct wire_schedule_page page = {0};
+    struct cb_buf bytes = CB_BUF_NULL;
+    struct cb_schedule first;
+    query.limit = 1;
+    jobs_page_of_schedules(m, cb_span_str(ns), &query, &bytes);
+    assert_int_equal(wire_schedule_page_decode(&page, cb_buf_span(&bytes)), WIRE_OK);
+    assert_true(cb_schedule_take(&page.schedules, &first).len > 0);
+    assert_true(cb_span_eq(first.name, cb_span_str(name)));
+    assert_string_equal(page.next, next);
+    wire_schedule_page_fini(&page);
+    cb_buf_fini(&bytes);
+}
+
+static void a_page_of_schedules_begins_at_the_name_that_its_reader_sees(void **state)
+{
+    (void)state;
+    static const char *const tubes[][2] = {{"a", "t"}, {"m", "shop/t"}, {"shop/b", "shop/t"}};
+    struct jsm *m = jsm_seed_create(1, 1, 1);
+    struct cb_buf list = CB_BUF_NULL;
+    for (size_t i = 0; i < sizeof(tubes) / sizeof(tubes[0]); i++) {
+        cb_schedule_put(&list, &(struct cb_schedule){.name = cb_span_str(tubes[i][0]),
+                                                     .tube = cb_span_str(tubes[i][1]),
+                                                     .every_s = 60,
+                                                     .ttr = 60});
+    }
+    assert_true(jsm_schedules_seed(m, cb_buf_span(&list), "test"));
+    expect_schedule(m, "", (struct wire_schedule_query){0}, "a", "m");
+    expect_schedule(m, "", (struct wire_schedule_query){.from = "b"}, "m", "shop/b");
+    expect_schedule(m, "shop", (struct wire_schedule_query){0}, "b", "m");
+    expect_schedule(m, "shop", (struct wire_schedule_query){.from = "m"}, "m", "");
+    cb_buf_fini(&list);
+    jsm_destroy(m);
+}
+
 static void queries_out_of_range_are_refused(void **state)
 {
     (void)state;
@@ -142,6 +185,7 @@ int main(void)
         cmocka_unit_test(a_tube_that_ends_between_pages_hides_no_other),
         cmocka_unit_test(a_tube_stays_listed_while_its_runs_are_recent),
         cmocka_unit_test(a_page_waits_for_bodies_without_the_machine),
+        cmocka_unit_test(a_page_of_schedules_begins_at_the_name_that_its_reader_sees),
         cmocka_unit_test(queries_out_of_range_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
