@@ -23,6 +23,19 @@ static const char *const actions[CB_OP_END] = {[CB_OP_RAISE_NEXT_ID] = "raise-ne
                                                [CB_OP_TUBE_PAUSE] = "pause",
                                                [CB_OP_NAMESPACE_CAPS] = "set-caps"};
 
+static const char *action_of(const struct cb_command *c)
+{
+    bool opens = c->op == CB_OP_NAMESPACE_CAPS && c->count == CB_CAPS_OPEN;
+    return opens ? "load-namespace" : actions[c->op];
+}
+
+/* A line takes all but its targets from its first operation, which must not hide another. */
+static bool share_a_line(const struct cb_command *a, const struct cb_command *b)
+{
+    return action_of(a) == action_of(b) && cb_span_eq(a->tube, b->tube) &&
+           cb_span_eq(a->note, b->note) && a->delay == b->delay;
+}
+
 /* Names and patterns have neither spaces nor quotes. */
 struct names {
     struct cb_buf text;
@@ -113,8 +126,7 @@ log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_comman
         cb_buf_printf(&line, " count=%" PRIu32, list.n);
     }
     put_field(&line, "targets", cb_buf_span(&list.text));
-    bool opens = c->op == CB_OP_NAMESPACE_CAPS && c->count == CB_CAPS_OPEN;
-    rpc_call_audit(call, opens ? "load-namespace" : actions[c->op], cb_buf_span(&line));
+    rpc_call_audit(call, action_of(c), cb_buf_span(&line));
     cb_buf_fini(&line);
     cb_buf_fini(&list.text);
 }
@@ -126,10 +138,10 @@ void jobs_audit(const struct rpc_call *call,
 {
     for (uint32_t first = 0, end = 0; first < n; first = end) {
         const struct cb_command *c = &commands[first];
-        while (end < n && commands[end].op == c->op && cb_span_eq(commands[end].tube, c->tube)) {
+        while (end < n && share_a_line(c, &commands[end])) {
             end++;
         }
-        if (actions[c->op] != NULL) {
+        if (action_of(c) != NULL) {
             log_run(call, m, c, end - first);
         }
     }
