@@ -25,7 +25,7 @@ static inline bool strict_sink_job(struct archive_sink *sink, const struct archi
 {
     struct strict_sink *s = CB_CONTAINER(sink, struct strict_sink, sink);
     CB_ASSERT(job->id > s->last_id && job->id < s->next_id && job->ttr_s > 0);
-    CB_ASSERT(job->state >= ARCHIVE_READY && job->state <= ARCHIVE_BURIED);
+    CB_ASSERT(job->state >= CB_STATE_READY && job->state <= CB_STATE_BURIED);
     CB_ASSERT(cb_tube_name_is_valid(job->tube) && job->body.len <= CB_JOB_SIZE_MAX);
     struct cb_extras extras;
     CB_ASSERT(job->extras.len <= CB_EXTRAS_SIZE_MAX && cb_extras_decode(job->extras, &extras));

@@ -286,13 +286,13 @@ expected_peek(const struct model *m, const struct model_job *ready, uint64_t pee
 {
     const struct model_job *j = model_next_job(m, ready->tube);
     j = j != NULL ? j : model_job(m, peeked);
-    return j != NULL && j->tube == ready->tube && j->state == JSM_JOB_READY ? j : ready;
+    return j != NULL && j->tube == ready->tube && j->state == CB_STATE_READY ? j : ready;
 }
 
 static bool
 same_heads(struct diff *d, const struct model *m, const struct jsm *j, const struct model_conn *c)
 {
-    static const enum jsm_job_state states[] = {JSM_JOB_READY, JSM_JOB_DELAYED, JSM_JOB_BURIED};
+    static const enum cb_state states[] = {CB_STATE_READY, CB_STATE_DELAYED, CB_STATE_BURIED};
     for (int i = 0; i < 3; i++) {
         struct jsm_job_view a, b;
         const struct model_job *head = model_head(m, c->used, states[i]);
@@ -301,7 +301,7 @@ same_heads(struct diff *d, const struct model *m, const struct jsm *j, const str
                   jsm_read_head(j, c->session->id, c->number, states[i], &b))) {
             return false;
         }
-        if (head != NULL && states[i] == JSM_JOB_READY && c->used->groups.n_jobs > 0) {
+        if (head != NULL && states[i] == CB_STATE_READY && c->used->groups.n_jobs > 0) {
             head = expected_peek(m, head, b.id);
         }
         if (head != NULL) {

@@ -87,8 +87,8 @@ pick_job(struct cb_rng *rng, const struct model *m, const struct model_conn *c, 
     uint32_t start = below(rng, m->n_jobs);
     for (uint32_t i = 0; i < m->n_jobs && !percent(rng, 2); i++) {
         const struct model_job *j = m->jobs[(start + i) % m->n_jobs];
-        bool stuck = j->state == JSM_JOB_BURIED || j->state == JSM_JOB_DELAYED;
-        if (by_holder ? j->state == JSM_JOB_RESERVED && j->holder == c
+        bool stuck = j->state == CB_STATE_BURIED || j->state == CB_STATE_DELAYED;
+        if (by_holder ? j->state == CB_STATE_RESERVED && j->holder == c
                       : op != CB_OP_KICK_JOB || stuck) {
             return j->id;
         }
@@ -100,7 +100,7 @@ static const uint32_t pris[] = {0, 1, 5, 5, 5, 1023, 1024, 4294967295u};
 
 static uint32_t pick_state(struct cb_rng *rng)
 {
-    return (uint32_t[]){JSM_JOB_READY, JSM_JOB_DELAYED, JSM_JOB_BURIED}[below(rng, 3)];
+    return (uint32_t[]){CB_STATE_READY, CB_STATE_DELAYED, CB_STATE_BURIED}[below(rng, 3)];
 }
 
 /* Mostly an id that is reserved for the source, in any order and with repeats. */
@@ -453,7 +453,7 @@ make_request(struct cb_rng *rng, const struct lockstep_profile *p, const struct 
 static bool is_reserved(const struct model *m, const struct model_job *j)
 {
     (void)m;
-    return j->state == JSM_JOB_RESERVED;
+    return j->state == CB_STATE_RESERVED;
 }
 
 /* Mostly from the holder of the job. The text is empty if the leader has left it out. */

@@ -112,7 +112,7 @@ struct cb_command lockstep_caps(struct cb_rng *rng, const struct model *m, struc
 bool lockstep_has_failed(const struct model *m, const struct model_job *j)
 {
     (void)m;
-    return j->state == JSM_JOB_BURIED || j->origin.len > 0;
+    return j->state == CB_STATE_BURIED || j->origin.len > 0;
 }
 
 const struct model_job *lockstep_pick_job(struct cb_rng *rng,

@@ -162,14 +162,14 @@ static struct event next_event(const struct model *m)
     }
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j->state == JSM_JOB_DELAYED) {
+        if (j->state == CB_STATE_DELAYED) {
             earlier(&e, j->deadline, DELAY_END, j->id, j);
         }
-        if (j->state == JSM_JOB_RESERVED && !j->holder->session->suspended &&
+        if (j->state == CB_STATE_RESERVED && !j->holder->session->suspended &&
             !model_is_released(j->holder)) {
             earlier(&e, j->deadline, TTR_END, j->id, j);
         }
-        if (j->state == JSM_JOB_RESERVED && j->holder->waiting && !j->holder->session->detached) {
+        if (j->state == CB_STATE_RESERVED && j->holder->waiting && !j->holder->session->detached) {
             struct model_conn *c = j->holder; /* what model_margin says, without a scan for each */
             earlier(&e, j->deadline - CB_NS_PER_S, DEADLINE_NEAR, c->arrival, c);
         }
@@ -297,7 +297,7 @@ static void item(struct model *m, uint64_t index, const struct jsm_item *it)
             model_reattached(m, s);
             for (uint32_t i = 0; i < m->n_jobs; i++) {
                 struct model_job *j = m->jobs[i];
-                j->is_blameless |= j->state == JSM_JOB_RESERVED && j->holder->session == s;
+                j->is_blameless |= j->state == CB_STATE_RESERVED && j->holder->session == s;
             }
             serve_session(m, s);
         }

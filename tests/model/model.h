@@ -126,7 +126,7 @@ struct model_tube {
 struct model_job {
     uint64_t id;
     struct model_tube *tube;
-    enum jsm_job_state state;
+    enum cb_state state;
     uint32_t pri, delay, ttr;
     uint64_t created;
     uint64_t deadline;         /* delayed, reserved */
@@ -151,7 +151,7 @@ struct model_job {
     uint64_t group_resumed;       /* when its group last stopped being stalled */
     uint64_t group_started;       /* the start of the latest first attempt */
     uint64_t bulk;                /* the kick or release that made it ready; 0: it is settled */
-    enum jsm_job_state state_before_bulk;
+    enum cb_state state_before_bulk;
 };
 
 struct model_conn {
@@ -278,7 +278,7 @@ bool model_watches(const struct model_conn *c, const struct model_tube *t);
 /* The first job of the tube in this state, in the order in which reserve, time or kick takes them.
  */
 struct model_job *
-model_head(const struct model *m, const struct model_tube *t, enum jsm_job_state state);
+model_head(const struct model *m, const struct model_tube *t, enum cb_state state);
 struct cb_span model_span(struct model_bytes b);
 /* Of all jobs. */
 uint64_t model_body_bytes(const struct model *m);

@@ -7,7 +7,7 @@ void model_make_ready_in_bulk(struct model *m, struct model_job *j, uint64_t bul
 {
     j->bulk = bulk;
     j->state_before_bulk = j->state;
-    j->state = JSM_JOB_READY;
+    j->state = CB_STATE_READY;
     j->holder = NULL;
     j->order = ++m->last_order;
     m->n_unsettled++;
@@ -30,7 +30,7 @@ next_kicked(const struct model *m, const struct model_tube *t, uint64_t order)
     struct model_job *first = NULL;
     for (uint32_t i = 0; m->n_unsettled > 0 && i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j->bulk != 0 && j->state_before_bulk != JSM_JOB_RESERVED && j->order > order &&
+        if (j->bulk != 0 && j->state_before_bulk != CB_STATE_RESERVED && j->order > order &&
             (t == NULL || j->tube == t) && (first == NULL || j->order < first->order)) {
             first = j;
         }

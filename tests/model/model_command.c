@@ -58,7 +58,7 @@ static void reserve(struct model *m, struct model_conn *c, uint64_t request, uin
 }
 
 /* More than there are steps for: all of them at once, in no order. */
-static void kick_many(struct model *m, struct model_tube *t, enum jsm_job_state from, uint64_t n)
+static void kick_many(struct model *m, struct model_tube *t, enum cb_state from, uint64_t n)
 {
     model_limit_bulk_kicks(m, t);
     uint64_t bulk = ++m->last_order;
@@ -76,9 +76,9 @@ static uint32_t kick(struct model *m, struct model_conn *c, const struct cb_comm
     uint32_t bound = q->count;
     struct jsm_tube_view v;
     model_view_tube(m, c->used, &v);
-    enum jsm_job_state from = v.buried > 0 ? JSM_JOB_BURIED : JSM_JOB_DELAYED;
-    from = q->op == CB_OP_KICK_IF ? (enum jsm_job_state)q->state : from;
-    uint64_t there = from == JSM_JOB_BURIED ? v.buried : from == JSM_JOB_DELAYED ? v.delayed : 0;
+    enum cb_state from = v.buried > 0 ? CB_STATE_BURIED : CB_STATE_DELAYED;
+    from = q->op == CB_OP_KICK_IF ? (enum cb_state)q->state : from;
+    uint64_t there = from == CB_STATE_BURIED ? v.buried : from == CB_STATE_DELAYED ? v.delayed : 0;
     uint64_t n = bound < there ? bound : there;
     uint64_t steps = model_has_waiter(m, c->used) ? n * MODEL_MATCH_STEPS : n;
     if (steps > m->steps) {
@@ -132,7 +132,7 @@ static void
 release(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct model_job *j = model_job(m, q->id);
-    bool mine = j != NULL && j->state == JSM_JOB_RESERVED && j->holder == c;
+    bool mine = j != NULL && j->state == CB_STATE_RESERVED && j->holder == c;
     model_answer_plain(m, c, request, mine ? JSM_RELEASED : JSM_NOT_FOUND);
     if (mine) {
         if (m->level < JSM_LEVEL_OPERATOR) {
@@ -153,14 +153,14 @@ static enum jsm_outcome
 job_command(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct model_job *j = model_job(m, q->id);
-    bool reserved = j != NULL && j->state == JSM_JOB_RESERVED;
+    bool reserved = j != NULL && j->state == CB_STATE_RESERVED;
     bool mine = reserved && j->holder == c;
     bool in_state = j != NULL && j->state == q->state;
     if (q->op != CB_OP_BURY && q->op != CB_OP_TOUCH) {
         model_settle(m, j);
     }
     if (q->op == CB_OP_BURY_IF && in_state) {
-        if (j->state != JSM_JOB_BURIED) {
+        if (j->state != CB_STATE_BURIED) {
             model_bury_job(m, j);
         }
         return JSM_BURIED;
@@ -187,7 +187,7 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
         return JSM_RESERVED;
     }
     if (q->op == CB_OP_KICK_JOB && j != NULL &&
-        (j->state == JSM_JOB_BURIED || j->state == JSM_JOB_DELAYED)) {
+        (j->state == CB_STATE_BURIED || j->state == CB_STATE_DELAYED)) {
         model_kick_job(m, j);
         return JSM_KICKED_JOB;
     }
@@ -338,7 +338,7 @@ static void close_conn(struct model *m, struct model_conn *c, const struct cb_co
 {
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j->state != JSM_JOB_RESERVED || j->holder != c || j->request == 0) {
+        if (j->state != CB_STATE_RESERVED || j->holder != c || j->request == 0) {
             continue;
         }
         bool is_undelivered = q->op != CB_OP_CONN_CLOSE && j->request >= q->position;
@@ -372,7 +372,7 @@ static void
 reserve_again(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct model_job *j = model_job(m, q->id);
-    if (j != NULL && j->state == JSM_JOB_RESERVED && j->holder == c &&
+    if (j != NULL && j->state == CB_STATE_RESERVED && j->holder == c &&
         m->level >= JSM_LEVEL_OPERATOR && (j->request == 0 || j->request == q->position)) {
         j->request = request;
         j->deadline = m->now + j->ttr * CB_NS_PER_S;

@@ -58,7 +58,7 @@ static bool share_group(const struct model_job *a, const struct model_job *b)
     return is_in(a, b->tube, cb_span(b->group.ptr, b->group.len));
 }
 
-static enum jsm_job_state settled_state(const struct model_job *j)
+static enum cb_state settled_state(const struct model_job *j)
 {
     return j->bulk != 0 ? j->state_before_bulk : j->state;
 }
@@ -78,23 +78,23 @@ bool model_worker_may_have_moved(const struct model *m, const struct model_job *
 
 bool model_awaits_worker(const struct model_job *j)
 {
-    return j->awaits_worker && settled_state(j) == JSM_JOB_DELAYED;
+    return j->awaits_worker && settled_state(j) == CB_STATE_DELAYED;
 }
 
 static bool is_held(const struct model_job *j)
 {
-    return settled_state(j) == JSM_JOB_RESERVED || model_awaits_worker(j);
+    return settled_state(j) == CB_STATE_RESERVED || model_awaits_worker(j);
 }
 
 /* A worker whose proxy is detached may have lost its connection. */
 static bool is_in_first_attempt(const struct model_job *j)
 {
-    if (j->state == JSM_JOB_RESERVED && !model_is_released(j->holder) &&
+    if (j->state == CB_STATE_RESERVED && !model_is_released(j->holder) &&
         j->holder->session->detached) {
         return false;
     }
-    return (settled_state(j) == JSM_JOB_READY && j->reserves == 0) ||
-           (settled_state(j) == JSM_JOB_RESERVED && j->reserves <= 1);
+    return (settled_state(j) == CB_STATE_READY && j->reserves == 0) ||
+           (settled_state(j) == CB_STATE_RESERVED && j->reserves <= 1);
 }
 
 struct census {
@@ -111,8 +111,8 @@ static struct census count(const struct model *m, const struct model_tube *t, st
             continue;
         }
         c.jobs++;
-        c.ready += settled_state(j) == JSM_JOB_READY;
-        c.reserved += settled_state(j) == JSM_JOB_RESERVED;
+        c.ready += settled_state(j) == CB_STATE_READY;
+        c.reserved += settled_state(j) == CB_STATE_RESERVED;
         if (j->place != 0) {
             c.placed++;
             c.first = c.first == NULL || j->place < c.first->place ? j : c.first;
@@ -202,8 +202,8 @@ static struct held held_in(const struct model *m, const struct model_tube *t)
         const struct model_job *j = m->jobs[i];
         if (j->tube == t && is_held(j)) {
             PUSH(h.jobs, h.n, j);
-            all += j->state == JSM_JOB_RESERVED;
-            grouped += j->group.len > 0 && settled_state(j) == JSM_JOB_RESERVED;
+            all += j->state == CB_STATE_RESERVED;
+            grouped += j->group.len > 0 && settled_state(j) == CB_STATE_RESERVED;
         }
     }
     h.ungrouped = cb_excess(all, grouped);
@@ -245,7 +245,7 @@ static struct model_job *
 first_to_run(const struct model *m, const struct model_tube *t, bool with_turns)
 {
     if (t->groups.n_jobs == 0) {
-        return model_head(m, t, JSM_JOB_READY);
+        return model_head(m, t, CB_STATE_READY);
     }
     struct rules rules = rules_of(&m->policies, t);
     rules.takes_turns &= with_turns;
@@ -254,7 +254,7 @@ first_to_run(const struct model *m, const struct model_tube *t, bool with_turns)
     struct model_job *best = NULL;
     for (uint32_t i = 0; t->groups.pause_steps == 0 && i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j->tube == t && settled_state(j) == JSM_JOB_READY &&
+        if (j->tube == t && settled_state(j) == CB_STATE_READY &&
             (best == NULL || goes_before(j, best, rules, &h)) && may_run(m, j, rules)) {
             best = j;
         }
@@ -282,10 +282,10 @@ struct jsm_group_view model_view_group(const struct model *m, const struct model
     if (c.first == NULL) {
         return v;
     }
-    enum jsm_job_state state = settled_state(c.first);
+    enum cb_state state = settled_state(c.first);
     v.is_throttled = c.ready > 0 &&
-                     (!may_run(m, c.first, rules) || (rules.is_ordered && state != JSM_JOB_READY));
-    if (rules.is_ordered && c.placed > 1 && (state != JSM_JOB_READY || c.first->reserves > 0)) {
+                     (!may_run(m, c.first, rules) || (rules.is_ordered && state != CB_STATE_READY));
+    if (rules.is_ordered && c.placed > 1 && (state != CB_STATE_READY || c.first->reserves > 0)) {
         v.blocker = c.first->id;
         v.blocker_state = state;
         v.blocked_ns = m->now - (j->group_started != 0 ? j->group_started : c.first->created);
@@ -353,12 +353,12 @@ void model_group_load(struct model *m, struct model_job *j, const struct cb_extr
     if (j->group.len == 0) {
         return;
     }
-    bool was_due = j->state != JSM_JOB_DELAYED || j->reserves > 0;
+    bool was_due = j->state != CB_STATE_DELAYED || j->reserves > 0;
     j->place = had_group ? x->place : was_due;
     m->last_order = cb_max(m->last_order, j->place);
     model_group_enter_tube(m, j);
     restart_expiry(m, j);
-    if (j->state != JSM_JOB_DELAYED) {
+    if (j->state != CB_STATE_DELAYED) {
         model_group_join_order(m, j);
     }
 }
@@ -389,7 +389,7 @@ void model_group_leave_state(struct model *m, const struct model_job *j)
     struct model_job *first = group_of(m, j).first;
     if (first == j) {
         resume(m, j);
-    } else if (settled_state(j) == JSM_JOB_RESERVED && m->level < JSM_LEVEL_ORDER) {
+    } else if (settled_state(j) == CB_STATE_RESERVED && m->level < JSM_LEVEL_ORDER) {
         restart_expiry(m, first);
     }
 }

@@ -90,7 +90,7 @@ static uint64_t load_job(struct model *m, const struct model_source *s, const st
     *j = (struct model_job){
         .id = keeps_id ? q->id : ++m->last_id,
         .tube = model_tube_make(m, q->tube),
-        .state = (enum jsm_job_state)q->state,
+        .state = (enum cb_state)q->state,
         .pri = q->pri,
         .delay = q->delay,
         .ttr = q->ttr == 0 ? 1 : q->ttr,
@@ -127,7 +127,7 @@ static uint64_t load_job(struct model *m, const struct model_source *s, const st
     m->total_jobs++;
     model_namespace_count(m, j->tube, 1, 0);
     m->n_loaded++;
-    if (j->state == JSM_JOB_READY || (j->state == JSM_JOB_DELAYED && q->left_ns == 0)) {
+    if (j->state == CB_STATE_READY || (j->state == CB_STATE_DELAYED && q->left_ns == 0)) {
         model_make_ready(m, j);
     }
     return j->id;
@@ -188,7 +188,7 @@ static struct cb_reply change_job(struct model *m, const struct cb_command *q)
     model_settle(m, j);
     if (j == NULL || j->tube != model_tube(m, q->tube) || j->kicks != q->kicks ||
         (q->count >> j->state & 1) == 0 ||
-        (j->state == JSM_JOB_RESERVED &&
+        (j->state == CB_STATE_RESERVED &&
          (j->reserves != q->reserves || model_is_released(j->holder)))) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
@@ -197,9 +197,9 @@ static struct cb_reply change_job(struct model *m, const struct cb_command *q)
         m->n_removed++;
         model_forget_job(m, j->id, false);
         model_delete_job(m, j);
-    } else if (q->op == CB_OP_JOB_BURY && j->state != JSM_JOB_BURIED) {
+    } else if (q->op == CB_OP_JOB_BURY && j->state != CB_STATE_BURIED) {
         model_bury_job(m, j);
-    } else if (q->op == CB_OP_JOB_KICK && j->state != JSM_JOB_READY) {
+    } else if (q->op == CB_OP_JOB_KICK && j->state != CB_STATE_READY) {
         model_kick_job(m, j);
     }
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = q->id};

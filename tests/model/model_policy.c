@@ -91,7 +91,7 @@ void model_policies_fini(struct model *m)
 
 static bool is_waiting(const struct model_job *j)
 {
-    return j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED;
+    return j->state == CB_STATE_READY || j->state == CB_STATE_DELAYED;
 }
 
 bool model_is_overdue(const struct model *m, const struct model_job *j)
@@ -115,7 +115,7 @@ enum cb_throttle model_throttle(const struct model *m, const struct model_tube *
     uint64_t reserved = 0;
     uint64_t granted = 0;
     for (uint32_t i = 0; concurrency != NULL && i < m->n_jobs; i++) {
-        reserved += m->jobs[i]->tube == t && m->jobs[i]->state == JSM_JOB_RESERVED;
+        reserved += m->jobs[i]->tube == t && m->jobs[i]->state == CB_STATE_RESERVED;
     }
     for (uint32_t i = 0; i < t->n_buckets; i++) {
         granted += t->buckets[i].count;
@@ -128,7 +128,7 @@ enum cb_throttle model_throttle(const struct model *m, const struct model_tube *
     }
     const struct model_job *head =
         m->level < JSM_LEVEL_RECEIPTS && model_policy(m, t, CB_POLICY_EXPIRE) != NULL
-            ? model_head(m, t, JSM_JOB_READY)
+            ? model_head(m, t, CB_STATE_READY)
             : NULL;
     return head != NULL && model_is_overdue(m, head) ? CB_THROTTLE_EXPIRING : CB_THROTTLE_NONE;
 }
@@ -248,7 +248,7 @@ static uint64_t backoff_ns(const struct cb_policy_value *range, uint64_t id, uin
 
 static void delay_job(const struct model *m, struct model_job *j, uint64_t delay_ns)
 {
-    j->state = JSM_JOB_DELAYED;
+    j->state = CB_STATE_DELAYED;
     j->holder = NULL;
     j->deadline = m->now + delay_ns;
 }
@@ -296,7 +296,7 @@ void model_count_kick(const struct model *m, struct model_job *j)
 {
     j->kicks++;
     j->attempts = j->attempts_before = 0;
-    if ((j->state == JSM_JOB_BURIED || m->level >= JSM_LEVEL_RECEIPTS) &&
+    if ((j->state == CB_STATE_BURIED || m->level >= JSM_LEVEL_RECEIPTS) &&
         model_policy(m, j->tube, CB_POLICY_EXPIRE) != NULL) {
         uint64_t at_least = j->place != 0 ? j->due_age : 0;
         restart_expiry(m, j);
@@ -323,7 +323,7 @@ struct cb_reply model_redrive(struct model *m, const struct cb_command *q)
     struct model_job *j = model_job(m, q->id);
     model_settle(m, j);
     if (j == NULL || j->tube != model_tube(m, q->tube) || j->kicks != q->kicks ||
-        !(j->state == JSM_JOB_BURIED || (is_waiting(j) && j->origin.len > 0))) {
+        !(j->state == CB_STATE_BURIED || (is_waiting(j) && j->origin.len > 0))) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     struct cb_span to = q->note.len > 0     ? q->note

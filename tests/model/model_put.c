@@ -69,7 +69,7 @@ static void make_due(struct model *m, struct model_job *j, uint64_t delay_ns)
     if (delay_ns == 0) {
         model_make_ready(m, j);
     } else {
-        j->state = JSM_JOB_DELAYED;
+        j->state = CB_STATE_DELAYED;
         j->deadline = m->now + delay_ns;
     }
 }
@@ -123,7 +123,7 @@ static struct model_job *find_waiting(const struct model *m,
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
         if (j != except && j->tube == t && j->key.ptr != NULL &&
-            (j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED) &&
+            (j->state == CB_STATE_READY || j->state == CB_STATE_DELAYED) &&
             cb_span_eq(model_span(j->key), key) && cb_span_eq(model_span(j->key_path), path) &&
             (found == NULL || (is_abandoned(m, found) && !is_abandoned(m, j)))) {
             found = j;
@@ -158,7 +158,7 @@ static struct model_job *
 ordered_twin(const struct model *m, const struct put *p, struct model_job *twin)
 {
     struct model_job *last = model_group_last(m, p->tube, p->group);
-    if (last != NULL && (last->state == JSM_JOB_READY || last->state == JSM_JOB_DELAYED) &&
+    if (last != NULL && (last->state == CB_STATE_READY || last->state == CB_STATE_DELAYED) &&
         !model_awaits_worker(last) && has_same_key(last, twin)) {
         return last;
     }
@@ -194,7 +194,7 @@ static void absorb(struct model *m, struct put *p, struct model_job *j)
 
 static void merge(const struct model *m, struct put *p, const struct model_job *j)
 {
-    uint64_t left_ns = j->state == JSM_JOB_DELAYED ? cb_excess(j->deadline, m->now) : 0;
+    uint64_t left_ns = j->state == CB_STATE_DELAYED ? cb_excess(j->deadline, m->now) : 0;
     p->delay_ns = cb_min(p->delay_ns, left_ns);
     p->q.pri = (uint32_t)cb_min(p->q.pri, j->pri);
     p->q.ttr = (uint32_t)cb_max(p->q.ttr, j->ttr);
@@ -231,7 +231,7 @@ static void keep(struct model *m, struct put *p, struct model_job *j)
 {
     if (m->level >= JSM_LEVEL_RENEWAL && model_policy(m, p->tube, CB_POLICY_EXPIRE) != NULL) {
         model_settle(m, j);
-        uint64_t due = j->state == JSM_JOB_DELAYED ? j->deadline : m->now;
+        uint64_t due = j->state == CB_STATE_DELAYED ? j->deadline : m->now;
         j->due_age = cb_max(j->due_age, cb_clamp(due - j->created, 1, CB_CLUSTER_CLOCK_MAX));
     }
     absorb(m, p, j);
@@ -242,7 +242,7 @@ static bool holds_twin(const struct model *m, const struct put *p, struct cb_spa
     struct cb_span path = model_policy(m, p->tube, CB_POLICY_UNIQUE)->text;
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         const struct model_job *j = m->jobs[i];
-        if (j->state == JSM_JOB_RESERVED && p->conn != NULL && j->holder == p->conn &&
+        if (j->state == CB_STATE_RESERVED && p->conn != NULL && j->holder == p->conn &&
             j->tube == p->tube && j->key.ptr != NULL && cb_span_eq(model_span(j->key), key) &&
             cb_span_eq(model_span(j->key_path), path)) {
             return true;

@@ -75,17 +75,16 @@ bool model_watches(const struct model_conn *c, const struct model_tube *t)
 
 static bool comes_before(const struct model_job *a, const struct model_job *b)
 {
-    if (a->state == JSM_JOB_READY) {
+    if (a->state == CB_STATE_READY) {
         return a->pri < b->pri || (a->pri == b->pri && a->id < b->id);
     }
-    if (a->state == JSM_JOB_DELAYED) {
+    if (a->state == CB_STATE_DELAYED) {
         return a->deadline < b->deadline || (a->deadline == b->deadline && a->id < b->id);
     }
     return a->order < b->order;
 }
 
-struct model_job *
-model_head(const struct model *m, const struct model_tube *t, enum jsm_job_state state)
+struct model_job *model_head(const struct model *m, const struct model_tube *t, enum cb_state state)
 {
     struct model_job *best = NULL;
     for (uint32_t i = 0; i < m->n_jobs; i++) {
@@ -140,7 +139,7 @@ bool model_result(const struct model_session *s, uint64_t number, struct jsm_res
 
 void model_view_job(const struct model *m, const struct model_job *j, struct jsm_job_view *out)
 {
-    bool timed = j->state == JSM_JOB_DELAYED || j->state == JSM_JOB_RESERVED;
+    bool timed = j->state == CB_STATE_DELAYED || j->state == CB_STATE_RESERVED;
     *out = (struct jsm_job_view){
         .id = j->id,
         .tube = model_span(j->tube->name),
@@ -179,11 +178,11 @@ void model_view_tube(const struct model *m, const struct model_tube *t, struct j
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         const struct model_job *j = m->jobs[i];
         if (j->tube == t) {
-            out->urgent += j->state == JSM_JOB_READY && j->pri < 1024;
-            out->ready += j->state == JSM_JOB_READY;
-            out->delayed += j->state == JSM_JOB_DELAYED;
-            out->reserved += j->state == JSM_JOB_RESERVED;
-            out->buried += j->state == JSM_JOB_BURIED;
+            out->urgent += j->state == CB_STATE_READY && j->pri < 1024;
+            out->ready += j->state == CB_STATE_READY;
+            out->delayed += j->state == CB_STATE_DELAYED;
+            out->reserved += j->state == CB_STATE_RESERVED;
+            out->buried += j->state == CB_STATE_BURIED;
         }
     }
     for (uint32_t i = 0; i < m->n_conns; i++) {

@@ -42,7 +42,7 @@ void model_release_session(struct model *m, struct model_session *s, uint64_t st
 
 static bool has_job(const struct model_release *r, const struct model_job *j)
 {
-    if (j->state != JSM_JOB_RESERVED) {
+    if (j->state != CB_STATE_RESERVED) {
         return false;
     }
     return r->conn != NULL ? j->holder == r->conn

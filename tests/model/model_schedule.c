@@ -108,7 +108,7 @@ put(struct model *m, struct model_schedule *s, const struct cb_schedule_step *st
     const struct cb_schedule *d = &s->definition;
     const struct model_job *j = model_job(m, s->progress.last_job);
     const struct model_tube *t = model_tube(m, d->tube);
-    if (d->skips_overlap && j != NULL && j->tube == t && j->state != JSM_JOB_BURIED) {
+    if (d->skips_overlap && j != NULL && j->tube == t && j->state != CB_STATE_BURIED) {
         return CB_SCHEDULE_SKIPPED;
     }
     struct model_tube empty = {.name = model_copy(d->tube)};

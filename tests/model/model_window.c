@@ -247,9 +247,9 @@ static bool absorbs(const struct model *m,
                     const struct model_tube *t)
 {
     const struct model_job *j = model_job(m, r->id);
-    bool has_failed = j != NULL && (j->tube != t || j->state == JSM_JOB_BURIED);
+    bool has_failed = j != NULL && (j->tube != t || j->state == CB_STATE_BURIED);
     bool is_own = c != NULL &&
-                  ((j != NULL && j->state == JSM_JOB_RESERVED && j->holder == c) || is_late(r, c));
+                  ((j != NULL && j->state == CB_STATE_RESERVED && j->holder == c) || is_late(r, c));
     return m->level < JSM_LEVEL_RECEIPTS || !(has_failed || is_own);
 }
 

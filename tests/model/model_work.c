@@ -136,7 +136,7 @@ void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *
     model_settle(m, j);
     model_group_leave_state(m, j);
     model_group_join_order(m, j);
-    j->state = JSM_JOB_RESERVED;
+    j->state = CB_STATE_RESERVED;
     j->holder = c;
     j->request = m->level >= JSM_LEVEL_OPERATOR ? request : 0;
     j->order = ++m->last_order;
@@ -177,7 +177,7 @@ struct model_job *model_best_job(const struct model *m, const struct model_conn 
     struct model_job *best = NULL;
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j->state == JSM_JOB_READY && j->tube->groups.n_jobs == 0 &&
+        if (j->state == CB_STATE_READY && j->tube->groups.n_jobs == 0 &&
             (best == NULL || j->pri < best->pri) && model_watches(c, j->tube) &&
             model_is_open(m, j->tube)) {
             best = j;
@@ -198,7 +198,7 @@ struct model_job *model_best_job(const struct model *m, const struct model_conn 
 void model_make_ready(struct model *m, struct model_job *j)
 {
     model_group_join_order(m, j);
-    j->state = JSM_JOB_READY;
+    j->state = CB_STATE_READY;
     j->holder = NULL;
     struct model_conn *c =
         j->tube->unmatched || model_has_gate(m, j->tube) ? NULL : longest_waiter(m, j->tube);
@@ -269,7 +269,7 @@ void model_make_ready_or_delayed(struct model *m, struct model_job *j, uint32_t 
         model_make_ready(m, j);
         return;
     }
-    j->state = JSM_JOB_DELAYED;
+    j->state = CB_STATE_DELAYED;
     j->holder = NULL;
     j->deadline = m->now + delay * CB_NS_PER_S;
 }
@@ -285,7 +285,7 @@ void model_bury_job(struct model *m, struct model_job *j)
 {
     model_group_leave_state(m, j);
     model_group_join_order(m, j);
-    j->state = JSM_JOB_BURIED;
+    j->state = CB_STATE_BURIED;
     j->holder = NULL;
     j->buries++;
     j->order = ++m->last_order;
@@ -323,7 +323,7 @@ static struct model_job *held(const struct model *m, const struct model_conn *c,
     struct model_job *best = NULL;
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j->state == JSM_JOB_RESERVED && j->holder == c &&
+        if (j->state == CB_STATE_RESERVED && j->holder == c &&
             (best == NULL || (soonest ? j->deadline < best->deadline : j->order < best->order))) {
             best = j;
         }
@@ -356,7 +356,7 @@ uint32_t model_n_held(const struct model *m, const struct model_conn *c)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < m->n_jobs; i++) {
-        n += m->jobs[i]->state == JSM_JOB_RESERVED && m->jobs[i]->holder == c;
+        n += m->jobs[i]->state == CB_STATE_RESERVED && m->jobs[i]->holder == c;
     }
     return n;
 }
@@ -387,7 +387,7 @@ void model_give_back_before_bulk(struct model *m, const struct model_conn *c, ui
     uint32_t n = 0;
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j->state == JSM_JOB_RESERVED && j->holder == c &&
+        if (j->state == CB_STATE_RESERVED && j->holder == c &&
             ((how != 0 ? model_failure(m, j, (enum cb_failure)how) != 0
                        : model_must_await_worker(m, j)) ||
              model_may_be_superseded(m, j))) {

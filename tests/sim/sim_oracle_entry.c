@@ -103,14 +103,14 @@ static void check_conserved(const struct sim_oracle *o,
                             uint64_t index,
                             const struct jsm *machine)
 {
-    uint64_t n[JSM_JOB_BURIED + 1] = {0};
+    uint64_t n[CB_STATE_BURIED + 1] = {0};
     struct jsm_view v;
     for (uint32_t i = 0; i < o->model->n_jobs; i++) {
         n[o->model->jobs[i]->state]++;
     }
     jsm_read_stats(machine, &v);
-    if (v.ready != n[JSM_JOB_READY] || v.delayed != n[JSM_JOB_DELAYED] ||
-        v.reserved != n[JSM_JOB_RESERVED] || v.buried != n[JSM_JOB_BURIED] ||
+    if (v.ready != n[CB_STATE_READY] || v.delayed != n[CB_STATE_DELAYED] ||
+        v.reserved != n[CB_STATE_RESERVED] || v.buried != n[CB_STATE_BURIED] ||
         v.total_jobs != o->made || o->model->n_jobs != o->made - o->deleted) {
         sim_oracle_violated(
             o, "P11",
@@ -119,8 +119,8 @@ static void check_conserved(const struct sim_oracle *o,
             " buried; by the answers %" PRIu64 " were made and %" PRIu64
             " deleted; the model has %" PRIu64 ", %" PRIu64 ", %" PRIu64 ", %" PRIu64,
             node, index, v.total_jobs, v.ready, v.delayed, v.reserved, v.buried, o->made,
-            o->deleted, n[JSM_JOB_READY], n[JSM_JOB_DELAYED], n[JSM_JOB_RESERVED],
-            n[JSM_JOB_BURIED]);
+            o->deleted, n[CB_STATE_READY], n[CB_STATE_DELAYED], n[CB_STATE_RESERVED],
+            n[CB_STATE_BURIED]);
     }
 }
 
@@ -133,7 +133,7 @@ static bool give_away(const struct sim_oracle *o, const struct model_session *s)
     bool holds = false;
     for (uint32_t i = 0; s != NULL && i < m->n_jobs; i++) {
         const struct model_job *j = m->jobs[i];
-        if (j->state == JSM_JOB_RESERVED && j->holder->session == s) {
+        if (j->state == CB_STATE_RESERVED && j->holder->session == s) {
             holds = true;
             if (o->env.on_given_away != NULL) {
                 o->env.on_given_away(o->env.data, s->id, j->holder->number, j->id);
@@ -154,7 +154,7 @@ static bool has_suspended_due(const struct model *m, const struct jsm_entry *e)
     }
     for (uint32_t i = 0; is_any && i < m->n_jobs; i++) {
         const struct model_job *j = m->jobs[i];
-        if (j->state == JSM_JOB_RESERVED && j->deadline <= now &&
+        if (j->state == CB_STATE_RESERVED && j->deadline <= now &&
             (is_resume || j->holder->session->suspended)) {
             return true;
         }

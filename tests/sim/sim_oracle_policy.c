@@ -84,7 +84,7 @@ void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r)
         const struct model_job *other = m->jobs[i];
         n_jobs += other->tube == j->tube;
         n_bytes += other->tube == j->tube ? other->body.len : 0;
-        n_reserved += other->tube == j->tube && other->state == JSM_JOB_RESERVED;
+        n_reserved += other->tube == j->tube && other->state == CB_STATE_RESERVED;
     }
     if (j != NULL && r->outcome == JSM_RESERVED && !m->is_repeated_grant) {
         check_grant(o, j, n_reserved);

@@ -11,7 +11,7 @@ struct totals {
         bool has_waiter; /* one that may get a job */
     } * tubes;
     struct cb_map body_refs;
-    uint64_t n_state[JSM_JOB_BURIED + 1], n_urgent, n_jobs, body_bytes;
+    uint64_t n_state[CB_STATE_BURIED + 1], n_urgent, n_jobs, body_bytes;
     uint64_t n_conns, n_producers, n_workers, n_waiting, n_watches, n_sessions, n_detached;
     uint64_t n_held, n_bulk_kicks, n_bulk_requeues, n_unmatched, n_by_use[JSM_USE_NONE + 1];
     uint64_t resident_bytes, small_bytes, n_evicted, n_listed;
@@ -88,7 +88,7 @@ void check_stored(struct check *c, const struct jsm_stored *s, bool is_required)
 /* `kick` is NULL for a row of the tube itself. */
 static void check_row(struct check *c,
                       const struct jsm_row *r,
-                      enum jsm_job_state state,
+                      enum cb_state state,
                       const struct jsm_bulk_kick *kick)
 {
     const struct jsm_job *last = NULL;
@@ -259,15 +259,15 @@ const struct jsm_job *check_next_job(const struct jsm_tube *t, const struct jsm_
 
 static void check_job(struct check *c, struct totals *all, const struct jsm_job *j)
 {
-    bool is_reserved = j->stored_state == JSM_JOB_RESERVED;
-    CHECK(c, j->stored_state >= JSM_JOB_READY && j->stored_state <= JSM_JOB_BURIED);
+    bool is_reserved = j->stored_state == CB_STATE_RESERVED;
+    CHECK(c, j->stored_state >= CB_STATE_READY && j->stored_state <= CB_STATE_BURIED);
     CHECK(c, jsm_job_get(c->m, j->id) == j && j->id < c->m->next_job_id);
     CHECK(c, j->seq < c->m->next_seq && j->ttr > 0 && (j->holder != NULL) == is_reserved);
     CHECK(c, j->block->jobs[j->slot] == j && j->block->first_id <= j->id);
-    for (unsigned state = JSM_JOB_READY; state <= JSM_JOB_BURIED; state++) {
+    for (unsigned state = CB_STATE_READY; state <= CB_STATE_BURIED; state++) {
         CHECK(c, (j->block->in_state[state - 1] >> j->slot & 1) == (state == j->stored_state));
     }
-    if (j->stored_state == JSM_JOB_READY) {
+    if (j->stored_state == CB_STATE_READY) {
         CHECK(c, check_heap_has(jsm_ask_ready_heap(j), &j->node));
     } else if (j->holder != NULL && !check_heap_has(&j->holder->held, &j->node)) {
         const struct jsm_bulk_requeue *r = jsm_bulk_requeue_of(j->holder);
@@ -282,7 +282,7 @@ static void check_job(struct check *c, struct totals *all, const struct jsm_job 
 
 static void check_jobs_of(struct check *c, struct totals *all, const struct jsm_tube *t)
 {
-    uint64_t n[JSM_JOB_BURIED + 1] = {0};
+    uint64_t n[CB_STATE_BURIED + 1] = {0};
     uint64_t n_urgent = 0, n_deferred = 0, bytes = 0, last_id = 0;
     for (const struct jsm_job *j = check_next_job(t, NULL); j != NULL; j = check_next_job(t, j)) {
         check_job(c, all, j);
@@ -291,7 +291,7 @@ static void check_jobs_of(struct check *c, struct totals *all, const struct jsm_
         n[jsm_job_state(j)]++;
         all->n_state[jsm_job_state(j)]++;
         all->n_jobs++;
-        n_urgent += jsm_job_state(j) == JSM_JOB_READY && jsm_job_is_urgent(j);
+        n_urgent += jsm_job_state(j) == CB_STATE_READY && jsm_job_is_urgent(j);
         n_deferred += jsm_job_is_deferred(j);
         bytes += j->body->len;
     }
@@ -301,8 +301,8 @@ static void check_jobs_of(struct check *c, struct totals *all, const struct jsm_
         CHECK(c, b->n_jobs > 0 && jsm_catalog_seek(&t->catalog, b->first_id) == b);
         check_block(&c->memory.jobs, sizeof(*b));
     }
-    CHECK(c, n[JSM_JOB_READY] == t->n_ready && n[JSM_JOB_RESERVED] == t->n_reserved);
-    CHECK(c, n[JSM_JOB_DELAYED] == t->delayed.len && n[JSM_JOB_BURIED] == t->buried.len);
+    CHECK(c, n[CB_STATE_READY] == t->n_ready && n[CB_STATE_RESERVED] == t->n_reserved);
+    CHECK(c, n[CB_STATE_DELAYED] == t->delayed.len && n[CB_STATE_BURIED] == t->buried.len);
     CHECK(c, n_urgent == t->n_urgent && n_deferred == t->n_deferred && bytes == t->body_bytes);
     all->n_urgent += n_urgent;
     all->body_bytes += bytes;
@@ -323,8 +323,8 @@ static void check_tube(struct check *c, struct totals *all, const struct jsm_tub
     CHECK(c, t->timer.at_ns == cb_min(soonest != NULL ? soonest->deadline_ns : JSM_NEVER,
                                       t->pause > 0 ? t->pause_until_ns : JSM_NEVER));
     check_jobs_of(c, all, t);
-    check_row(c, &t->delayed, JSM_JOB_DELAYED, NULL);
-    check_row(c, &t->buried, JSM_JOB_BURIED, NULL);
+    check_row(c, &t->delayed, CB_STATE_DELAYED, NULL);
+    check_row(c, &t->buried, CB_STATE_BURIED, NULL);
     CB_LIST_FOREACH(it, &t->bulk_kicks)
     {
         const struct jsm_bulk_kick *kick = CB_CONTAINER(it, struct jsm_bulk_kick, link);

@@ -129,8 +129,8 @@ static void check_failures(struct check *c)
                          jsm_idset_seek(&index->in_condition[view.condition - 1], j->id, false) ==
                              j->id);
             n_in[view.condition]++;
-            n_ready += view.condition != CB_CONDITION_NONE && view.state == JSM_JOB_READY;
-            n_delayed += view.condition != CB_CONDITION_NONE && view.state == JSM_JOB_DELAYED;
+            n_ready += view.condition != CB_CONDITION_NONE && view.state == CB_STATE_READY;
+            n_delayed += view.condition != CB_CONDITION_NONE && view.state == CB_STATE_DELAYED;
             n_dead_letters += jsm_failure_origin(j).len > 0;
         }
         CHECK(c, n_ready == t->n_dead_letters && n_delayed == t->n_retrying);
@@ -158,7 +158,7 @@ static void check_group(struct check *c, const struct jsm_group *g)
     for (uint32_t i = 0; i < g->first.len; i++) {
         const struct jsm_member *member =
             CB_CONTAINER(g->first.nodes[i], struct jsm_member, by_first);
-        n_reserved += member->job->stored_state == JSM_JOB_RESERVED;
+        n_reserved += member->job->stored_state == CB_STATE_RESERVED;
         n_awaiting += jsm_group_awaits_worker(member->job);
     }
     CHECK(c, g->n_jobs > 0 && g->n_reserved == n_reserved && g->first.len == g->last.len);
@@ -212,7 +212,7 @@ static void check_groups(struct check *c)
                 CHECK(c, member->job == j && member->group->tube == t);
                 CHECK(c, member->place != 0
                              ? check_heap_has(&member->group->first, &member->by_first)
-                             : j->stored_state == JSM_JOB_DELAYED);
+                             : j->stored_state == CB_STATE_DELAYED);
                 check_block(&c->memory.jobs, sizeof(*member));
                 n++;
             }

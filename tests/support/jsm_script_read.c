@@ -68,16 +68,16 @@ static void run_tube(struct jsm_script *s)
     compare_fields(s, 2, fields, sizeof fields / sizeof *fields);
 }
 
-static enum jsm_job_state state_named(struct jsm_script *s, const char *name)
+static enum cb_state state_named(struct jsm_script *s, const char *name)
 {
     static const char *const names[] = {"", "ready", "delayed", "reserved", "buried"};
-    for (int i = JSM_JOB_READY; i <= JSM_JOB_BURIED; i++) {
+    for (int i = CB_STATE_READY; i <= CB_STATE_BURIED; i++) {
         if (strcmp(names[i], name) == 0) {
-            return (enum jsm_job_state)i;
+            return (enum cb_state)i;
         }
     }
     fail_msg("'%s': '%s' is no state", s->line, name);
-    return JSM_JOB_READY;
+    return CB_STATE_READY;
 }
 
 static void run_job(struct jsm_script *s)

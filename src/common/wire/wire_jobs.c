@@ -30,7 +30,7 @@ static enum wire_error check_tube_row(const void *message)
 static enum wire_error check_job_query(const void *message)
 {
     const struct wire_job_query *m = message;
-    if (m->state > WIRE_JOB_BURIED || m->order > WIRE_ORDER_PRIORITY ||
+    if (m->state > CB_STATE_BURIED || m->order > WIRE_ORDER_PRIORITY ||
         m->limit > WIRE_PAGE_ROWS_MAX || m->condition >= CB_CONDITION_END) {
         return WIRE_BAD_RANGE;
     }
@@ -45,13 +45,13 @@ static enum wire_error check_job_query(const void *message)
 static enum wire_error check_group_row(const void *message)
 {
     const struct wire_group_row *m = message;
-    return m->blocker_state <= WIRE_JOB_BURIED ? WIRE_OK : WIRE_BAD_RANGE;
+    return m->blocker_state <= CB_STATE_BURIED ? WIRE_OK : WIRE_BAD_RANGE;
 }
 
 static enum wire_error check_job_row(const void *message)
 {
     const struct wire_job_row *m = message;
-    if (m->state < WIRE_JOB_READY || m->state > WIRE_JOB_BURIED) {
+    if (m->state < CB_STATE_READY || m->state > CB_STATE_BURIED) {
         return WIRE_BAD_RANGE;
     }
     return m->origin.len == 0 ? WIRE_OK : check_name(m->origin);

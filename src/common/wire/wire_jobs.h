@@ -71,7 +71,7 @@ struct wire_tube_row {
 };
 
 struct wire_job_row {
-    uint32_t state;            /* WIRE_JOB_READY ... */
+    uint32_t state;            /* CB_STATE_READY ... */
     uint32_t failure;          /* 0, enum cb_failure, or a value of a later release */
     uint32_t condition, cause; /* the same for cb_condition.h */
     struct cb_span body;

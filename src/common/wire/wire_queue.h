@@ -68,14 +68,6 @@ enum wire_read_kind {
     WIRE_READ_END
 };
 
-enum wire_job_state {
-    WIRE_JOB_READY = 1,
-    WIRE_JOB_DELAYED,
-    WIRE_JOB_RESERVED,
-    WIRE_JOB_BURIED,
-    WIRE_JOB_STATE_END
-};
-
 /* ---- who leads ---- */
 
 struct wire_leadership {

@@ -208,7 +208,7 @@ static enum wire_error set_job_stats(struct cb_job_stats *s, const Coolbeans__V1
         (s->origin.len > 0 && !cb_tube_name_is_valid(s->origin))) {
         return WIRE_BAD_TUBE_NAME;
     }
-    return s->state != 0 && s->state < WIRE_JOB_STATE_END ? WIRE_OK : WIRE_BAD_OP;
+    return s->state != 0 && s->state <= CB_STATE_BURIED ? WIRE_OK : WIRE_BAD_OP;
 }
 
 static enum wire_error add_result(struct wire_to_proxy *m, const Coolbeans__V1__Result *p)

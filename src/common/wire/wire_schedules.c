@@ -14,7 +14,7 @@ static const struct wire_table query = WIRE_TABLE(schedule_query, query_fields, 
 
 static enum wire_error check_last_job(const void *message)
 {
-    return ((const struct wire_last_job *)message)->state <= WIRE_JOB_BURIED ? WIRE_OK
+    return ((const struct wire_last_job *)message)->state <= CB_STATE_BURIED ? WIRE_OK
                                                                              : WIRE_BAD_RANGE;
 }
 

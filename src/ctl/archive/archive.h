@@ -14,8 +14,8 @@
 
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
+#include "common/base/cb_types.h"
 
-enum archive_state { ARCHIVE_READY = 1, ARCHIVE_DELAYED, ARCHIVE_RESERVED, ARCHIVE_BURIED };
 enum archive_count {
     ARCHIVE_RESERVES,
     ARCHIVE_TIMEOUTS,
@@ -27,7 +27,7 @@ enum archive_count {
 
 struct archive_job {
     uint64_t id;
-    enum archive_state state;
+    enum cb_state state;
     uint32_t pri, delay_s, ttr_s;
     uint64_t created_ns;
     uint64_t due_ns; /* of a delayed job */

@@ -332,7 +332,7 @@ static bool decode_job(struct cb_reader *r, struct archive_job *job)
     job->tube = cb_span(r->p, tube_len);
     job->body = cb_span(r->p + tube_len, body_len);
     r->p += tube_len + body_len;
-    return job->state >= ARCHIVE_READY && job->state <= ARCHIVE_BURIED && job->ttr_s > 0 &&
+    return job->state >= CB_STATE_READY && job->state <= CB_STATE_BURIED && job->ttr_s > 0 &&
            job->rank <= INT64_MAX && cb_tube_name_is_valid(job->tube);
 }
 

@@ -101,7 +101,7 @@ static void apply(struct binlog *b,
         l->is_broken = kind != BINLOG_JOB;
     }
     bool is_compaction = is_full && l->rank != 0;
-    l->rank = job->state != ARCHIVE_BURIED ? 0 : is_compaction ? l->rank : ++b->last_rank;
+    l->rank = job->state != CB_STATE_BURIED ? 0 : is_compaction ? l->rank : ++b->last_rank;
     l->latest = record;
 }
 
@@ -334,8 +334,8 @@ give(const struct binlog *b, const struct living *l, uint64_t now_ns, struct arc
         return archive_fail(b->error, "the binlog changed while it was read; stop the program "
                                       "that writes to it, and try again");
     }
-    if (job.state == ARCHIVE_DELAYED && job.due_ns <= now_ns) {
-        job.state = ARCHIVE_READY; /* the end of a delay leaves no record */
+    if (job.state == CB_STATE_DELAYED && job.due_ns <= now_ns) {
+        job.state = CB_STATE_READY; /* the end of a delay leaves no record */
     }
     return sink->job(sink, &job);
 }

@@ -18,8 +18,8 @@ enum {
 };
 
 /* By beanstalkd's number; 0 is a deleted job. */
-static const enum archive_state states[] = {0, ARCHIVE_READY, ARCHIVE_RESERVED, ARCHIVE_BURIED,
-                                            ARCHIVE_DELAYED};
+static const enum cb_state states[] = {0, CB_STATE_READY, CB_STATE_RESERVED, CB_STATE_BURIED,
+                                       CB_STATE_DELAYED};
 
 static bool decode_numbers(const uint8_t *p, struct archive_job *job)
 {
@@ -34,7 +34,7 @@ static bool decode_numbers(const uint8_t *p, struct archive_job *job)
         .ttr_s = archive_seconds_until(cb_load_le(p + AT_TTR_NS, 8), 0),
         .created_ns = cb_load_le(p + AT_CREATED_NS, 8),
     };
-    job->due_ns = job->state == ARCHIVE_DELAYED ? cb_load_le(p + AT_DUE_NS, 8) : 0;
+    job->due_ns = job->state == CB_STATE_DELAYED ? cb_load_le(p + AT_DUE_NS, 8) : 0;
     for (size_t i = 0; i < ARCHIVE_COUNTS; i++) {
         job->counts[i] = (uint32_t)cb_load_le(p + AT_COUNTS + 4 * i, 4);
     }

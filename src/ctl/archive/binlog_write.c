@@ -53,7 +53,7 @@ static bool make_room(const struct writer *w)
 static void encode_next_id(uint64_t next_id, struct cb_buf *out)
 {
     const struct archive_job marker = {
-        .id = next_id - 1, .state = ARCHIVE_BURIED, .ttr_s = 1, .tube = cb_span_str("default")};
+        .id = next_id - 1, .state = CB_STATE_BURIED, .ttr_s = 1, .tube = cb_span_str("default")};
     binlog_record_encode(&marker, out);
     binlog_record_encode_delete(marker.id, out);
 }

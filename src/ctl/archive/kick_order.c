@@ -36,7 +36,7 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
 static struct held order_of(const struct archive_job *job)
 {
     struct cb_extras x;
-    if (job->state == ARCHIVE_BURIED) {
+    if (job->state == CB_STATE_BURIED) {
         return (struct held){.stage = STAGE_BURIED, .rank = job->rank};
     }
     if (!cb_extras_decode(job->extras, &x) || x.group.len == 0) {

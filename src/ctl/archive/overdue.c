@@ -32,7 +32,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     const struct cb_policy *policy = cb_policies_match(o->set, job->tube);
     const struct cb_policy_value *expire = cb_policy_get(policy, CB_POLICY_EXPIRE);
     struct cb_extras x;
-    if (expire == NULL || job->state == ARCHIVE_BURIED || !cb_extras_decode(job->extras, &x) ||
+    if (expire == NULL || job->state == CB_STATE_BURIED || !cb_extras_decode(job->extras, &x) ||
         is_ordered(policy, job->body, &x) ||
         (o->level >= CB_POLICY_LEVEL_SPARES &&
          cb_policies_spare(o->set, policy, x.origin,

@@ -14,10 +14,10 @@
 
 static const char *const states[] = {
     "any",
-    [WIRE_JOB_READY] = "ready",
-    [WIRE_JOB_DELAYED] = "delayed",
-    [WIRE_JOB_RESERVED] = "reserved",
-    [WIRE_JOB_BURIED] = "buried",
+    [CB_STATE_READY] = "ready",
+    [CB_STATE_DELAYED] = "delayed",
+    [CB_STATE_RESERVED] = "reserved",
+    [CB_STATE_BURIED] = "buried",
     NULL,
 };
 static const char *const orders[] = {
@@ -206,7 +206,7 @@ struct ctl_size ctl_text_size(uint64_t bytes)
 
 const char *ctl_text_state(uint32_t state)
 {
-    CB_ASSERT(state <= WIRE_JOB_BURIED);
+    CB_ASSERT(state <= CB_STATE_BURIED);
     return states[state];
 }
 

@@ -87,13 +87,13 @@ static bool is_loaded(struct ctl_leader *l, const struct cb_reply *reply)
 
 static struct cb_command command_of(const struct archive_job *job, uint64_t now_ns)
 {
-    bool is_delayed = job->state == ARCHIVE_DELAYED;
+    bool is_delayed = job->state == CB_STATE_DELAYED;
     return (struct cb_command){
         .op = CB_OP_LOAD_JOB,
         .id = job->id,
-        .state = job->state == ARCHIVE_BURIED ? CB_STATE_BURIED
-                 : is_delayed                 ? CB_STATE_DELAYED
-                                              : CB_STATE_READY,
+        .state = job->state == CB_STATE_BURIED ? CB_STATE_BURIED
+                 : is_delayed                  ? CB_STATE_DELAYED
+                                               : CB_STATE_READY,
         .tube = job->tube,
         .pri = job->pri,
         .delay = job->delay_s,

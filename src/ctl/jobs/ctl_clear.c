@@ -27,11 +27,11 @@ static int compare(const void *a, const void *b)
 static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_clear *c = data;
-    if (job->state != WIRE_JOB_RESERVED) {
+    if (job->state != CB_STATE_RESERVED) {
         const struct entry e = {job->id, job->place != 0 ? job->place : UINT64_MAX, job->kicks};
         cb_buf_append(&c->jobs, &e, sizeof(e));
         c->count++;
-        c->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == WIRE_JOB_READY;
+        c->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == CB_STATE_READY;
         c->retrying += job->condition == CB_CONDITION_RETRYING;
     }
 }
@@ -45,7 +45,7 @@ bool ctl_clear_list(struct ctl_clear *c,
     ctl_clear_fini(c);
     (void)snprintf(c->tube, sizeof(c->tube), "%s", tube);
     c->state = state;
-    if (state == WIRE_JOB_RESERVED) {
+    if (state == CB_STATE_RESERVED) {
         cb_buf_append_str(q->error, "only their workers can delete reserved jobs");
         return false;
     }
@@ -151,7 +151,7 @@ static bool delete_by_proxy(struct ctl_clear *c, struct ctl_queue *q, size_t n)
 static bool delete_by_nodes(struct ctl_clear *c, struct ctl_queue *q, size_t n)
 {
     const uint32_t unreserved =
-        1U << WIRE_JOB_READY | 1U << WIRE_JOB_DELAYED | 1U << WIRE_JOB_BURIED;
+        1U << CB_STATE_READY | 1U << CB_STATE_DELAYED | 1U << CB_STATE_BURIED;
     const struct cb_command command = {.op = CB_OP_JOB_DELETE,
                                        .tube = cb_span_str(c->tube),
                                        .count = c->state != 0 ? 1U << c->state : unreserved};

@@ -4,13 +4,13 @@
 
 static uint32_t states_of(const struct ctl_move *m)
 {
-    return m->state != 0 ? 1U << m->state : 1U << WIRE_JOB_READY | 1U << WIRE_JOB_DELAYED;
+    return m->state != 0 ? 1U << m->state : 1U << CB_STATE_READY | 1U << CB_STATE_DELAYED;
 }
 
 static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_move *m = data;
-    if (job->state <= WIRE_JOB_BURIED && (states_of(m) >> job->state & 1) != 0) {
+    if (job->state <= CB_STATE_BURIED && (states_of(m) >> job->state & 1) != 0) {
         ctl_batch_add(&m->jobs, job);
     }
 }
@@ -49,7 +49,7 @@ find_effect(struct ctl_queue *q, enum cb_op op, const struct ctl_job *before)
         return CTL_MOVE_DONE;
     }
     return (op == CB_OP_JOB_BURY &&
-            (now.row.state == WIRE_JOB_BURIED || now.row.buries != before->row.buries)) ||
+            (now.row.state == CB_STATE_BURIED || now.row.buries != before->row.buries)) ||
                    (op == CB_OP_JOB_KICK && now.row.kicks != before->row.kicks)
                ? CTL_MOVE_DONE
                : CTL_MOVE_OUTDATED;

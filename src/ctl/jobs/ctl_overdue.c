@@ -69,7 +69,7 @@ static bool restarts_time(const struct tally *t, const struct wire_tube_row *tub
 static void count(void *data, const struct wire_job_row *job)
 {
     struct tally *t = data;
-    bool waits = job->state == WIRE_JOB_READY || job->state == WIRE_JOB_DELAYED;
+    bool waits = job->state == CB_STATE_READY || job->state == CB_STATE_DELAYED;
     uint64_t after_ms = job_lifetime_ms(t, t->after, job);
     bool is_held_back = job->is_behind && cb_policy_is_ordered(t->after.policy);
     t->jobs += waits && !is_held_back && after_ms < job_lifetime_ms(t, t->before, job) &&

@@ -38,8 +38,8 @@ static bool change_job(struct ctl_queue *q, enum cb_op op, uint64_t id)
         if (!read_job(q, id, false, &job)) {
             return false;
         }
-        if (job.row.state == WIRE_JOB_RESERVED ||
-            (op == CB_OP_JOB_KICK && job.row.state == WIRE_JOB_READY)) {
+        if (job.row.state == CB_STATE_RESERVED ||
+            (op == CB_OP_JOB_KICK && job.row.state == CB_STATE_READY)) {
             ctl_queue_explain(q, op, &job.row);
             return false;
         }

@@ -114,10 +114,10 @@ static bool bury(struct ctl_queue *q, uint64_t id)
         if (!read_stats(q, id, &job)) {
             return false;
         }
-        if (job.row.state == WIRE_JOB_BURIED) {
+        if (job.row.state == CB_STATE_BURIED) {
             return true;
         }
-        if (job.row.state == WIRE_JOB_RESERVED) {
+        if (job.row.state == CB_STATE_RESERVED) {
             ctl_queue_explain(q, CB_OP_JOB_BURY, &job.row);
             return false;
         }
@@ -216,7 +216,7 @@ static bool kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uin
         return false;
     }
     if (ctl_queue_is_unsupported(q)) {
-        if (state == WIRE_JOB_BURIED) {
+        if (state == CB_STATE_BURIED) {
             *n = cb_min(*n, buried);
             return kick_buried_by_id(q, n);
         }

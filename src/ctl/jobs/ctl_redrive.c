@@ -5,8 +5,8 @@
 
 bool ctl_redrive_applies(const struct wire_job_row *job)
 {
-    return job->state == WIRE_JOB_BURIED ||
-           (job->origin.len > 0 && job->state != WIRE_JOB_RESERVED);
+    return job->state == CB_STATE_BURIED ||
+           (job->origin.len > 0 && job->state != CB_STATE_RESERVED);
 }
 
 static void add(void *data, const struct wire_job_row *job)

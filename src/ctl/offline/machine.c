@@ -8,11 +8,6 @@
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
 
-_Static_assert((int)ARCHIVE_READY == JSM_JOB_READY && (int)ARCHIVE_DELAYED == JSM_JOB_DELAYED &&
-                   (int)ARCHIVE_RESERVED == JSM_JOB_RESERVED &&
-                   (int)ARCHIVE_BURIED == JSM_JOB_BURIED,
-               "states are handed through");
-
 static uint64_t minus(uint64_t a, uint64_t b)
 {
     return a > b ? a - b : 0;
@@ -92,13 +87,13 @@ bool machine_give_job(const struct jsm *m,
     machine_put_extras(&extras, view->extras);
     const struct archive_job job = {
         .id = view->id,
-        .state = (enum archive_state)view->state,
+        .state = (enum cb_state)view->state,
         .pri = view->pri,
         .delay_s = view->delay,
         .ttr_s = view->ttr,
         .created_ns = minus(wall_ns, view->age_ns),
-        .due_ns = view->state == JSM_JOB_DELAYED ? wall_ns + view->left_ns : 0,
-        .rank = view->state == JSM_JOB_BURIED ? jsm_seed_rank(m, view->id) : 0,
+        .due_ns = view->state == CB_STATE_DELAYED ? wall_ns + view->left_ns : 0,
+        .rank = view->state == CB_STATE_BURIED ? jsm_seed_rank(m, view->id) : 0,
         .counts = {view->reserves, view->timeouts, view->releases, view->buries, view->kicks},
         .tube = view->tube,
         .body = view->body,
@@ -124,7 +119,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     struct jsm_job_view view = {
         .id = job->id,
         .tube = job->tube,
-        .state = (enum jsm_job_state)job->state,
+        .state = job->state,
         .pri = job->pri,
         .delay = job->delay_s,
         .ttr = job->ttr_s,

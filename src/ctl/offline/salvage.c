@@ -55,12 +55,12 @@ void salvage_keep(struct salvage *v, const struct archive_job *job)
     v->next_rank = cb_max(v->next_rank, job->rank + 1);
     v->head.next_id = cb_max(v->head.next_id, job->id + 1);
     v->report.kept++;
-    v->report.reserved += job->state == ARCHIVE_RESERVED;
+    v->report.reserved += job->state == CB_STATE_RESERVED;
 }
 
 void salvage_bury(struct salvage *v, struct archive_job job, const char *why)
 {
-    job.state = ARCHIVE_BURIED;
+    job.state = CB_STATE_BURIED;
     job.due_ns = 0;
     job.rank = v->next_rank;
     salvage_keep(v, &job);

@@ -99,7 +99,7 @@ static void take_job(struct picker *p, size_t body_len)
     const struct jsm_job_view *j = &r->job;
     const struct archive_job job = {
         .id = r->id,
-        .state = (enum archive_state)j->state,
+        .state = (enum cb_state)j->state,
         .pri = j->pri,
         .delay_s = j->delay,
         .ttr_s = j->ttr,

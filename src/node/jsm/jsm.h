@@ -45,8 +45,6 @@ enum jsm_counter {
     JSM_COUNTER_COUNT
 };
 
-enum jsm_job_state { JSM_JOB_READY = 1, JSM_JOB_DELAYED, JSM_JOB_RESERVED, JSM_JOB_BURIED };
-
 /* ------------------------------------------------------------------------------------------------
  * Levels: what the members of a cluster write
  * ---------------------------------------------------------------------------------------------- */
@@ -303,7 +301,7 @@ bool jsm_read_is_held(const struct jsm *m, uint64_t session, const struct jsm_re
 bool jsm_read_head(const struct jsm *m,
                    uint64_t session,
                    uint64_t conn,
-                   enum jsm_job_state state,
+                   enum cb_state state,
                    struct jsm_job_view *out);
 /* False before the first entry. */
 bool jsm_read_used(const struct jsm *m, uint64_t session, uint64_t conn, struct cb_span *out);
@@ -365,7 +363,7 @@ enum jsm_order {
 };
 
 #define JSM_STATE_BIT(state) (1u << (state))
-#define JSM_STATES_ALL (JSM_STATE_BIT(JSM_JOB_BURIED + 1) - JSM_STATE_BIT(JSM_JOB_READY))
+#define JSM_STATES_ALL (JSM_STATE_BIT(CB_STATE_BURIED + 1) - JSM_STATE_BIT(CB_STATE_READY))
 
 struct jsm_listing {
     struct cb_span tube;         /* empty: all tubes, which needs a condition and an order by age */

@@ -25,7 +25,7 @@ struct jsm_group_view {
     uint64_t jobs, ready, reserved;
     bool is_throttled;
     uint64_t blocker; /* the job that blocks it, or 0 */
-    enum jsm_job_state blocker_state;
+    enum cb_state blocker_state;
     uint64_t blocked_ns; /* since that job's first attempt */
 };
 

@@ -45,11 +45,11 @@ static bool peek(const struct proposer *p,
     case WIRE_READ_PEEK:
         return jsm_read_job(p->machine, r->id, out);
     case WIRE_READ_PEEK_READY:
-        return jsm_read_head(p->machine, session, r->conn, JSM_JOB_READY, out);
+        return jsm_read_head(p->machine, session, r->conn, CB_STATE_READY, out);
     case WIRE_READ_PEEK_DELAYED:
-        return jsm_read_head(p->machine, session, r->conn, JSM_JOB_DELAYED, out);
+        return jsm_read_head(p->machine, session, r->conn, CB_STATE_DELAYED, out);
     case WIRE_READ_PEEK_BURIED:
-        return jsm_read_head(p->machine, session, r->conn, JSM_JOB_BURIED, out);
+        return jsm_read_head(p->machine, session, r->conn, CB_STATE_BURIED, out);
     default:
         return false;
     }

@@ -28,7 +28,7 @@ static void print_json(const struct backup_run *r)
         "{s:I, s:I, s:s?, s:I, s:b}", "jobs", (json_int_t)t->jobs, "body_bytes",
         (json_int_t)t->bytes, "source_cluster", t->head.cluster != 0 ? cluster : NULL, "taken_s",
         (json_int_t)(t->head.taken_ns / CB_NS_PER_S), "ids_kept", r->renumbered == 0);
-    for (uint32_t state = ARCHIVE_READY; state <= ARCHIVE_BURIED; state++) {
+    for (uint32_t state = CB_STATE_READY; state <= CB_STATE_BURIED; state++) {
         json_object_set_new(result, ctl_text_state(state),
                             json_integer((json_int_t)t->in_state[state]));
     }

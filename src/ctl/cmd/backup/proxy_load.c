@@ -188,7 +188,7 @@ static bool put(struct proxy_load *l, const struct archive_job *job, bool is_gap
                          .due_ns = job->due_ns,
                          .pri = job->pri,
                          .delay_s = job->delay_s,
-                         .is_buried = job->state == ARCHIVE_BURIED,
+                         .is_buried = job->state == CB_STATE_BURIED,
                          .is_gap = is_gap};
     memcpy(p->tube, job->tube.ptr, job->tube.len);
     uint32_t delay_s = is_gap || p->is_buried ? PARKED_S : seconds_until(job->due_ns);

@@ -75,7 +75,7 @@ static bool on_job(struct archive_sink *sink, const struct archive_job *job)
     struct survey *s = CB_CONTAINER(sink, struct survey, sink);
     struct survey_tube *t = find_or_add(s, job->tube);
     s->digest = mix(mix(mix(s->digest, job->id), job->created_ns), t->key);
-    s->digest = mix(s->digest, job->state == ARCHIVE_BURIED ? job->rank + 1 : 0);
+    s->digest = mix(s->digest, job->state == CB_STATE_BURIED ? job->rank + 1 : 0);
     s->digest = mix_bytes(s->digest, job->body);
     struct cb_extras x;
     if (cb_extras_decode(job->extras, &x) && x.group.len > 0) {

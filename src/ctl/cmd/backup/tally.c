@@ -117,8 +117,8 @@ tally_sink(struct tally *t, const struct cb_option_list *tubes, struct archive_s
 void tally_print(const struct tally *t, const char *lead, FILE *out)
 {
     fprintf(out, "%s %" PRIu64 " job%s", lead, t->jobs, ctl_text_plural(t->jobs));
-    for (uint32_t state = ARCHIVE_READY; state <= ARCHIVE_BURIED; state++) {
-        fprintf(out, "%s%" PRIu64 " %s", state == ARCHIVE_READY ? " (" : ", ", t->in_state[state],
+    for (uint32_t state = CB_STATE_READY; state <= CB_STATE_BURIED; state++) {
+        fprintf(out, "%s%" PRIu64 " %s", state == CB_STATE_READY ? " (" : ", ", t->in_state[state],
                 ctl_text_state(state));
     }
     fprintf(out, "), %.1f MiB of bodies\n", (double)t->bytes / CB_MIB);

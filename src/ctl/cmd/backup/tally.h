@@ -17,7 +17,7 @@ struct tally {
     const struct cb_option_list *tubes;
     bool is_found[CB_OPTION_LIST_MAX]; /* that one of `tubes` has a job or a schedule */
     struct archive_head head;          /* without its pauses */
-    uint64_t jobs, in_state[ARCHIVE_BURIED + 1], bytes, largest, largest_id, pauses, policies;
+    uint64_t jobs, in_state[CB_STATE_BURIED + 1], bytes, largest, largest_id, pauses, policies;
     uint64_t schedules;
     uint64_t caps_bytes; /* of the list of the namespaces' caps */
     uint64_t shown_ns;   /* when progress was; 0: there is no terminal */

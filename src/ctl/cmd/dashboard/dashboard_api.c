@@ -129,7 +129,7 @@ static json_t *post_kick(struct ctl_queue *q, const struct dashboard_args *a)
 static json_t *post_kick_buried(struct ctl_queue *q, const struct dashboard_args *a)
 {
     uint64_t n = UINT32_MAX;
-    return q->access->kick_tube(q, a->tube, WIRE_JOB_BURIED, &n) ? ctl_json_count("kicked", n)
+    return q->access->kick_tube(q, a->tube, CB_STATE_BURIED, &n) ? ctl_json_count("kicked", n)
                                                                  : NULL;
 }
 

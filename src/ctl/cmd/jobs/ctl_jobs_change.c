@@ -167,7 +167,7 @@ static bool change_by_force(struct ctl_queue *q, const struct change *change, ui
     if (!q->access->read(q, id, false, &job)) {
         return false;
     }
-    if (job.row.state != WIRE_JOB_RESERVED) {
+    if (job.row.state != CB_STATE_RESERVED) {
         return q->access->change(q, change->op, id);
     }
     if (!ctl_admin_check_release(q->leader, q->targets, change->op, "--force")) {
@@ -256,7 +256,7 @@ static enum cli_exit run_bury(struct cli *cli)
 {
     const struct bury_options *o = cli->options;
     static const char *const states[] = {
-        "any", [WIRE_JOB_READY] = "ready", [WIRE_JOB_DELAYED] = "delayed", NULL};
+        "any", [CB_STATE_READY] = "ready", [CB_STATE_DELAYED] = "delayed", NULL};
     struct ctl_move m = {.tube = cli->operands[0], .op = CB_OP_JOB_BURY, .limit = UINT64_MAX};
     if (!ctl_text_read_word(o->state, states, &m.state, &cli->error)) {
         return CLI_USAGE;
@@ -297,7 +297,7 @@ static enum cli_exit run_kick(struct cli *cli)
         return CLI_USAGE;
     }
     uint64_t n = o->limit > 0 ? o->limit : UINT32_MAX;
-    uint32_t state = is_delayed ? WIRE_JOB_DELAYED : WIRE_JOB_BURIED;
+    uint32_t state = is_delayed ? CB_STATE_DELAYED : CB_STATE_BURIED;
     if (has_selection) {
         return move_selected(
             cli, &o->selection,

@@ -218,7 +218,7 @@ static void append_failure(struct listing *l, const struct wire_job_row *job)
     cb_buf_printf(row, "%" PRIu64 "\t%.*s\t%" PRIu64 "\t%s\t%s\t%s\t%s\t", job->id,
                   CTL_TEXT(job->tube), f.attempts, f.cause != NULL ? f.cause : "-",
                   job->cause_ago_ms > 0 ? ago.text : "-",
-                  job->state == WIRE_JOB_DELAYED ? next.text : "-",
+                  job->state == CB_STATE_DELAYED ? next.text : "-",
                   f.origin.name[0] != '\0' ? f.origin.name : "-");
     ctl_record_print_error(row, ctl_failure_error(job, &stamped), CTL_RECORD_ERROR_WIDTH);
     cb_buf_append_str(row, "\t");
@@ -267,7 +267,7 @@ static bool read_query(struct cli *cli, struct wire_job_query *query, struct ctl
         !selection_parse(&o->selection, filter, error)) {
         return false;
     }
-    if (query->order == WIRE_ORDER_PRIORITY && query->state > WIRE_JOB_READY) {
+    if (query->order == WIRE_ORDER_PRIORITY && query->state > CB_STATE_READY) {
         cb_buf_append_str(error, "only ready jobs are sorted by priority; try --priority-below");
         return false;
     }
@@ -544,7 +544,7 @@ static void print_fields(struct cb_buf *out, const struct ctl_job *job)
     const struct wire_job_row *j = &job->row;
     cb_buf_printf(out, "id        %" PRIu64 "\ntube      %s\nstate     %s", j->id, job->tube,
                   ctl_text_state(j->state));
-    if (j->state == WIRE_JOB_DELAYED || j->state == WIRE_JOB_RESERVED) {
+    if (j->state == CB_STATE_DELAYED || j->state == CB_STATE_RESERVED) {
         cb_buf_printf(out, ", %s left", ctl_text_time(j->left_ms).text);
     }
     cb_buf_append_str(out, "\n");

@@ -23,14 +23,14 @@ static uint32_t stat_u32(const struct beanstalk *old, const char *key)
 }
 
 /* An unknown state counts as reserved, which is never moved. */
-static enum archive_state read_state(const struct beanstalk *old)
+static enum cb_state read_state(const struct beanstalk *old)
 {
     char state[16];
     beanstalk_stat(old, "state", state, sizeof(state));
-    return strcmp(state, "ready") == 0     ? ARCHIVE_READY
-           : strcmp(state, "delayed") == 0 ? ARCHIVE_DELAYED
-           : strcmp(state, "buried") == 0  ? ARCHIVE_BURIED
-                                           : ARCHIVE_RESERVED;
+    return strcmp(state, "ready") == 0     ? CB_STATE_READY
+           : strcmp(state, "delayed") == 0 ? CB_STATE_DELAYED
+           : strcmp(state, "buried") == 0  ? CB_STATE_BURIED
+                                           : CB_STATE_RESERVED;
 }
 
 static void add_job(struct batch *b, const struct beanstalk *old)

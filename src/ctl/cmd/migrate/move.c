@@ -252,10 +252,10 @@ static bool load_batch(struct move *v)
 
 /* beanstalkd shows only the first job of each state, so its neighbours by id are moved with it. The
  * order of buried jobs is only visible one job at a time. */
-static bool move_around(struct move *v, uint64_t id, enum archive_state state)
+static bool move_around(struct move *v, uint64_t id, enum cb_state state)
 {
     struct batch *b = &v->batch;
-    bool is_alone = state == ARCHIVE_BURIED && !v->reorders_buried;
+    bool is_alone = state == CB_STATE_BURIED && !v->reorders_buried;
     if (!batch_read_stats(b, &v->m->old, is_alone ? id : id - id % BATCH_MAX,
                           is_alone ? 1 : BATCH_MAX)) {
         return false;
@@ -263,8 +263,8 @@ static bool move_around(struct move *v, uint64_t id, enum archive_state state)
     uint32_t kept = 0;
     for (uint32_t i = 0; i < b->n; i++) {
         const struct archive_job *job = &b->jobs[i];
-        if (job->state != ARCHIVE_RESERVED && hold_find(&v->hold, b->tubes[i]) != NULL &&
-            (job->state != ARCHIVE_BURIED || is_alone || v->reorders_buried)) {
+        if (job->state != CB_STATE_RESERVED && hold_find(&v->hold, b->tubes[i]) != NULL &&
+            (job->state != CB_STATE_BURIED || is_alone || v->reorders_buried)) {
             b->jobs[kept++] = *job;
         }
     }
@@ -288,11 +288,11 @@ static bool move_around(struct move *v, uint64_t id, enum archive_state state)
     return is_loaded && is_deleted;
 }
 
-static bool move_tube(struct move *v, const char *tube, enum archive_state state)
+static bool move_tube(struct move *v, const char *tube, enum cb_state state)
 {
-    static const char *const peeks[] = {[ARCHIVE_READY] = "peek-ready",
-                                        [ARCHIVE_DELAYED] = "peek-delayed",
-                                        [ARCHIVE_BURIED] = "peek-buried"};
+    static const char *const peeks[] = {[CB_STATE_READY] = "peek-ready",
+                                        [CB_STATE_DELAYED] = "peek-delayed",
+                                        [CB_STATE_BURIED] = "peek-buried"};
     struct beanstalk *old = &v->m->old;
     bool ok = beanstalk_ask(old, "use %s", tube) && beanstalk_expect(old, "USING");
     while (ok && v->budget > 0 && (ok = beanstalk_ask(old, "%s", peeks[state])) &&
@@ -305,7 +305,7 @@ static bool move_tube(struct move *v, const char *tube, enum archive_state state
 /* Ready jobs go first, because workers are waiting for them. Pauses go before any job. */
 static bool move_round(struct move *v)
 {
-    static const enum archive_state states[] = {ARCHIVE_READY, ARCHIVE_DELAYED, ARCHIVE_BURIED};
+    static const enum cb_state states[] = {CB_STATE_READY, CB_STATE_DELAYED, CB_STATE_BURIED};
     bool ok = hold_all(&v->hold, v->m) && hold_copy_pauses(&v->hold, v->m);
     for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
         for (const struct hold_tube *t = v->hold.first; ok && t != NULL; t = t->next) {

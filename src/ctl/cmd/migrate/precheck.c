@@ -188,7 +188,7 @@ static bool read_range(struct search *s, uint64_t range)
     s->overdue.now_ns = now_ns() + CB_NS_PER_S;
     for (uint32_t i = 0; ok && i < s->batch.n; i++) {
         const struct archive_job *job = &s->batch.jobs[i];
-        if ((job->state == ARCHIVE_READY || job->state == ARCHIVE_DELAYED) &&
+        if ((job->state == CB_STATE_READY || job->state == CB_STATE_DELAYED) &&
             has_expire(s, job->tube)) {
             s->seen++;
             ok = s->overdue.sink.job(&s->overdue.sink, job);

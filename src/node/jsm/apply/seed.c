@@ -18,7 +18,7 @@ struct jsm *jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id)
 void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
 {
     CB_ASSERT(job->id < m->next_job_id && job->age_ns <= m->now_ns && job->ttr > 0);
-    if (job->extras.group.len == 0 || job->extras.place != 0 || job->state != JSM_JOB_DELAYED ||
+    if (job->extras.group.len == 0 || job->extras.place != 0 || job->state != CB_STATE_DELAYED ||
         job->left_ns > 0) {
         (void)jsm_job_restore(m, job, rank);
         return;

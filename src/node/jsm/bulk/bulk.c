@@ -30,7 +30,7 @@ void jsm_bulk_fini(struct jsm *m)
 
 bool jsm_job_is_deferred(const struct jsm_job *j)
 {
-    if (j->stored_state == JSM_JOB_RESERVED) {
+    if (j->stored_state == CB_STATE_RESERVED) {
         const struct jsm_bulk_requeue *r = jsm_bulk_requeue_of(j->holder);
         return r != NULL && r->phase != JSM_BULK_PREPARING;
     }
@@ -39,7 +39,7 @@ bool jsm_job_is_deferred(const struct jsm_job *j)
 
 void jsm_job_materialize(struct jsm_job *j)
 {
-    if (j->stored_state == JSM_JOB_RESERVED) {
+    if (j->stored_state == CB_STATE_RESERVED) {
         jsm_bulk_requeue_materialize(jsm_bulk_requeue_of(j->holder), j);
     } else {
         jsm_bulk_kick_materialize(jsm_bulk_kick_of(j), j);
@@ -57,7 +57,7 @@ struct jsm_job *jsm_job_get_materialized(struct jsm *m, uint64_t id)
 
 void jsm_bulk_add_loaded(struct jsm_job *j)
 {
-    if (j->stored_state == JSM_JOB_RESERVED) {
+    if (j->stored_state == CB_STATE_RESERVED) {
         jsm_bulk_requeue_add(jsm_bulk_requeue_of(j->holder), j);
     } else {
         jsm_bulk_kick_add(jsm_bulk_kick_of(j), j);

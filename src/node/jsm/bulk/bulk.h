@@ -31,7 +31,7 @@ struct jsm_bulk_kick {
     uint64_t seq;
     struct jsm_key limit;
     uint64_t stamp_ns; /* as jsm_ask_kick_stamp returned at the kick */
-    uint8_t from;      /* enum jsm_job_state */
+    uint8_t from;      /* enum cb_state */
     struct jsm_row row;
 };
 
@@ -81,15 +81,14 @@ void jsm_bulk_finish_some(struct jsm *m);
 /* ---- bulk_kick.c ---- */
 
 /* Makes the first `n` jobs of that state ready. */
-void jsm_bulk_kick_start(struct jsm_tube *t, enum jsm_job_state from, uint64_t n);
+void jsm_bulk_kick_start(struct jsm_tube *t, enum cb_state from, uint64_t n);
 /* Returns NULL if the job is in none. */
 struct jsm_bulk_kick *jsm_bulk_kick_of(const struct jsm_job *j);
 void jsm_bulk_kick_materialize(struct jsm_bulk_kick *s, struct jsm_job *j);
 /* Materializes all jobs of the tube's smallest bulk kick, so that the tube can take another. */
 void jsm_bulk_kick_finish_smallest(struct jsm_tube *t);
 /* Creates one without jobs. */
-struct jsm_bulk_kick *
-jsm_bulk_kick_create(struct jsm_tube *t, enum jsm_job_state from, uint64_t seq);
+struct jsm_bulk_kick *jsm_bulk_kick_create(struct jsm_tube *t, enum cb_state from, uint64_t seq);
 void jsm_bulk_kick_add(struct jsm_bulk_kick *s, struct jsm_job *j);
 void jsm_bulk_kick_destroy(struct jsm_bulk_kick *s);
 

@@ -2,8 +2,7 @@
 #include "node/jsm/queue/queue.h"
 #include "node/jsm/seam/seam.h"
 
-struct jsm_bulk_kick *
-jsm_bulk_kick_create(struct jsm_tube *t, enum jsm_job_state from, uint64_t seq)
+struct jsm_bulk_kick *jsm_bulk_kick_create(struct jsm_tube *t, enum cb_state from, uint64_t seq)
 {
     struct jsm_bulk_kick *s = cb_account_calloc(&t->machine->memory.jobs, sizeof(*s));
     s->tube = t;
@@ -29,11 +28,11 @@ void jsm_bulk_kick_destroy(struct jsm_bulk_kick *s)
     cb_account_free(&t->machine->memory.jobs, s, sizeof(*s));
 }
 
-void jsm_bulk_kick_start(struct jsm_tube *t, enum jsm_job_state from, uint64_t n)
+void jsm_bulk_kick_start(struct jsm_tube *t, enum cb_state from, uint64_t n)
 {
     struct jsm_bulk_kick *s = jsm_bulk_kick_create(t, from, t->machine->next_seq++);
     s->stamp_ns = jsm_ask_kick_stamp(t, from);
-    s->limit = jsm_row_cut(from == JSM_JOB_BURIED ? &t->buried : &t->delayed, n, &s->row);
+    s->limit = jsm_row_cut(from == CB_STATE_BURIED ? &t->buried : &t->delayed, n, &s->row);
     jsm_row_show(&s->row, &t->batches);
     jsm_jobs_defer(t, JSM_BY_KICK, from, n, jsm_row_urgent(&s->row));
     jsm_tube_update_timer(t);

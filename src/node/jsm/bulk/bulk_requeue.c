@@ -189,7 +189,7 @@ static void make_all_ready(struct jsm_bulk_requeue *r)
     set_phase(r, r->conn != NULL ? JSM_BULK_FINISHING : JSM_BULK_CLOSING);
     for (uint32_t i = 0; i < r->parts.len; i++) { /* their order has no effect */
         struct jsm_bulk_part *p = CB_CONTAINER(r->parts.nodes[i], struct jsm_bulk_part, node);
-        jsm_jobs_defer(p->tube, JSM_BY_BULK_REQUEUE, JSM_JOB_RESERVED, p->jobs.len, p->n_urgent);
+        jsm_jobs_defer(p->tube, JSM_BY_BULK_REQUEUE, CB_STATE_RESERVED, p->jobs.len, p->n_urgent);
         show_part(p);
         jsm_tube_check_waiters(p->tube);
     }
@@ -267,7 +267,7 @@ void jsm_bulk_requeue_add(struct jsm_bulk_requeue *r, struct jsm_job *j)
     struct jsm_bulk_part *p = part_of(r, j->tube);
     add_to_part(p, j);
     show_part(p);
-    jsm_jobs_defer(j->tube, JSM_BY_BULK_REQUEUE, JSM_JOB_RESERVED, 1, jsm_job_is_urgent(j));
+    jsm_jobs_defer(j->tube, JSM_BY_BULK_REQUEUE, CB_STATE_RESERVED, 1, jsm_job_is_urgent(j));
 }
 
 bool jsm_bulk_requeue_catch_up(struct jsm_bulk_requeue *r)

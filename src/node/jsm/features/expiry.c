@@ -61,13 +61,13 @@ void jsm_expiry_renew(struct jsm_job *j)
     if (jsm_job_is_deferred(j)) {
         jsm_job_materialize(j);
     }
-    postpone(j, jsm_job_state(j) == JSM_JOB_DELAYED ? j->deadline_ns : m->now_ns);
+    postpone(j, jsm_job_state(j) == CB_STATE_DELAYED ? j->deadline_ns : m->now_ns);
 }
 
 /* Otherwise a buried job would expire at once, and a delayed one only after its old delay. */
-uint64_t jsm_expiry_kick_stamp(const struct jsm_tube *t, enum jsm_job_state from)
+uint64_t jsm_expiry_kick_stamp(const struct jsm_tube *t, enum cb_state from)
 {
-    bool restarts = from == JSM_JOB_BURIED || jsm_has(t->machine, JSM_RULE_KICK_RESTARTS_DELAYED);
+    bool restarts = from == CB_STATE_BURIED || jsm_has(t->machine, JSM_RULE_KICK_RESTARTS_DELAYED);
     return restarts && jsm_expire_of(t) != NULL ? t->machine->now_ns : 0;
 }
 

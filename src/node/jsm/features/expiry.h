@@ -40,7 +40,7 @@ void jsm_expiry_restart_at(struct jsm_job *j, uint64_t at_ns);
  * would otherwise expire before that put's work was offered. */
 void jsm_expiry_renew(struct jsm_job *j);
 /* Returns the stamp from which jobs expire that are kicked from that state now; 0: as before. */
-uint64_t jsm_expiry_kick_stamp(const struct jsm_tube *t, enum jsm_job_state from);
+uint64_t jsm_expiry_kick_stamp(const struct jsm_tube *t, enum cb_state from);
 uint64_t jsm_expiry_age_after_kick_ns(const struct jsm_job *j, uint64_t stamp_ns);
 void jsm_expiry_kicked(struct jsm_job *j, uint64_t stamp_ns);
 

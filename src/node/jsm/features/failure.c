@@ -69,7 +69,7 @@ static uint32_t cause_of(const struct jsm_job *j, unsigned state)
     if (x->cause != 0 || x->failure != 0) {
         return x->cause != 0 ? x->cause : x->failure;
     }
-    return state == JSM_JOB_BURIED  ? CB_CAUSE_BURY
+    return state == CB_STATE_BURIED ? CB_CAUSE_BURY
            : j->releases > 0        ? CB_FAILURE_RELEASE
            : j->body_condition != 0 ? CB_CAUSE_EXCEPTION
                                     : 0;
@@ -77,24 +77,24 @@ static uint32_t cause_of(const struct jsm_job *j, unsigned state)
 
 static enum cb_condition condition_of(const struct jsm_job *j, unsigned state)
 {
-    if (state == JSM_JOB_READY) {
+    if (state == CB_STATE_READY) {
         bool is_dead = jsm_failure_origin(j).len > 0 || j->body_condition == CB_CONDITION_FAILED;
         return is_dead ? CB_CONDITION_FAILED : CB_CONDITION_NONE;
     }
-    if (state == JSM_JOB_DELAYED) {
+    if (state == CB_STATE_DELAYED) {
         uint32_t cause = cause_of(j, state);
         return cause != 0 && cause != CB_CAUSE_POSTPONED ? CB_CONDITION_RETRYING
                                                          : CB_CONDITION_NONE;
     }
-    return state == JSM_JOB_BURIED ? CB_CONDITION_FAILED : CB_CONDITION_NONE;
+    return state == CB_STATE_BURIED ? CB_CONDITION_FAILED : CB_CONDITION_NONE;
 }
 
 static void count(const struct jsm_job *j, int by)
 {
     struct jsm_tube *t = j->tube;
     jsm_idset_toggle(&t->machine->failure_index->in_condition[j->indexed_condition - 1], j->id);
-    t->n_dead_letters += j->stored_state == JSM_JOB_READY ? (uint32_t)by : 0;
-    t->n_retrying += j->stored_state == JSM_JOB_DELAYED ? (uint32_t)by : 0;
+    t->n_dead_letters += j->stored_state == CB_STATE_READY ? (uint32_t)by : 0;
+    t->n_retrying += j->stored_state == CB_STATE_DELAYED ? (uint32_t)by : 0;
 }
 
 void jsm_failure_index(struct jsm_job *j)

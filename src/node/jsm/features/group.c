@@ -85,7 +85,7 @@ void jsm_group_of_restored(const struct jsm_tube *t,
 {
     if (x->group.len == 0) {
         x->group = name_of_body(t, job->body, name);
-        x->place = x->group.len > 0 && (job->state != JSM_JOB_DELAYED || job->reserves > 0);
+        x->place = x->group.len > 0 && (job->state != CB_STATE_DELAYED || job->reserves > 0);
     }
     x->place = cb_min(x->place, INT64_MAX); /* next_seq must not overflow */
     t->machine->next_seq = cb_max(t->machine->next_seq, x->place + 1);
@@ -319,11 +319,11 @@ void jsm_group_free_member(struct jsm_job *j)
 static void count_held(const struct jsm_job *j, int by)
 {
     struct jsm_group *g = jsm_member_of(j)->group;
-    if (j->stored_state == JSM_JOB_RESERVED) {
+    if (j->stored_state == CB_STATE_RESERVED) {
         g->n_reserved += (uint32_t)by;
         j->tube->groups->n_reserved += (uint64_t)by;
     }
-    if (j->stored_state == JSM_JOB_RESERVED || jsm_group_awaits_worker(j)) {
+    if (j->stored_state == CB_STATE_RESERVED || jsm_group_awaits_worker(j)) {
         g->n_held += (uint32_t)by;
     }
 }
@@ -342,7 +342,7 @@ void jsm_group_leave(struct jsm_job *j)
     cb_list_remove(&member->spared);
     if (jsm_group_first(g) == j) {
         jsm_group_may_resume(g, false);
-    } else if (j->stored_state == JSM_JOB_RESERVED && !j->tube->groups->rules.expires_all &&
+    } else if (j->stored_state == CB_STATE_RESERVED && !j->tube->groups->rules.expires_all &&
                j->tube->groups->rules.is_ordered) {
         release_first(g);
     }
@@ -364,7 +364,7 @@ void jsm_group_enter(struct jsm_job *j)
         return;
     }
     count_held(j, 1);
-    if (member->place == 0 && j->stored_state != JSM_JOB_DELAYED) {
+    if (member->place == 0 && j->stored_state != CB_STATE_DELAYED) {
         member->place = j->tube->machine->next_seq++;
         join_order(member);
     }

@@ -55,7 +55,7 @@ bool jsm_read_group(const struct jsm *m,
 bool jsm_read_is_behind(const struct jsm *m, uint64_t id)
 {
     const struct jsm_job *j = jsm_job_get(m, id);
-    return j != NULL && j->stored_state != JSM_JOB_RESERVED && jsm_group_is_behind(j);
+    return j != NULL && j->stored_state != CB_STATE_RESERVED && jsm_group_is_behind(j);
 }
 
 /* The nodes of a heap whose parents have been listed. One of them is the next in order. */

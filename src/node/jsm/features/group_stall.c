@@ -35,7 +35,7 @@ void jsm_group_await_worker(struct jsm_job *j)
 /* Every other way into the delayed state replaces the cause. */
 bool jsm_group_awaits_worker(const struct jsm_job *j)
 {
-    return j->stored_state == JSM_JOB_DELAYED &&
+    return j->stored_state == CB_STATE_DELAYED &&
            jsm_extras_of(j)->cause == CB_CAUSE_CONNECTION_LOST;
 }
 
@@ -44,14 +44,14 @@ bool jsm_group_awaits_worker(const struct jsm_job *j)
 /* Its proxy may have crashed, which is certain only when the session ends. */
 static bool has_detached_holder(const struct jsm_job *j)
 {
-    return j->stored_state == JSM_JOB_RESERVED && j->holder->session->is_detached;
+    return j->stored_state == CB_STATE_RESERVED && j->holder->session->is_detached;
 }
 
 /* A job that fails again and again is ready or reserved most of the time. */
 static bool stalls(const struct jsm_job *first)
 {
-    return first->stored_state == JSM_JOB_BURIED || first->stored_state == JSM_JOB_DELAYED ||
-           first->reserves > (first->stored_state == JSM_JOB_RESERVED) ||
+    return first->stored_state == CB_STATE_BURIED || first->stored_state == CB_STATE_DELAYED ||
+           first->reserves > (first->stored_state == CB_STATE_RESERVED) ||
            (has_detached_holder(first) && jsm_bulk_requeue_of(first->holder) == NULL);
 }
 

@@ -65,7 +65,7 @@ static struct jsm_job *offer_of(const struct jsm_group *g)
         return NULL;
     }
     struct jsm_job *j = rules->is_ordered ? jsm_group_first(g) : jsm_job_of(g->ready.nodes[0]);
-    return j->stored_state == JSM_JOB_READY ? j : NULL;
+    return j->stored_state == CB_STATE_READY ? j : NULL;
 }
 
 static struct jsm_rank rank_of(const struct jsm_job *offer, struct jsm_turn served, uint64_t n_held)
@@ -101,7 +101,7 @@ static void rank_blocked(struct jsm_group *g)
 {
     const struct jsm_job *j =
         g->tube->groups->rules.is_ordered && g->first.len > 1 ? jsm_group_first(g) : NULL;
-    bool is_blocked = j != NULL && (j->stored_state != JSM_JOB_READY || j->reserves > 0);
+    bool is_blocked = j != NULL && (j->stored_state != CB_STATE_READY || j->reserves > 0);
     if (is_blocked) {
         g->blocked_ns = (int64_t)(g->started_ns != 0 ? g->started_ns : j->created_ns);
     }

@@ -2,13 +2,13 @@
 
 static bool is_unchanged(const struct jsm_job *j, const struct cb_command *cmd)
 {
-    enum jsm_job_state state = jsm_job_state(j);
+    enum cb_state state = jsm_job_state(j);
     if ((cmd->count & JSM_STATE_BIT(state)) == 0 || j->kicks != cmd->kicks ||
         !cb_span_eq(jsm_tube_name(j->tube), cmd->tube)) {
         return false;
     }
     /* A bulk requeue has counted its jobs, and is about to make them ready. */
-    return state != JSM_JOB_RESERVED ||
+    return state != CB_STATE_RESERVED ||
            (j->reserves == cmd->reserves && jsm_bulk_requeue_of(j->holder) == NULL);
 }
 
@@ -22,10 +22,10 @@ struct cb_reply jsm_operator_change_job(struct jsm *m, const struct cb_command *
         j->tube->cmd_delete++;
         jsm_mark(m, &j->tube->stored);
         jsm_job_delete(j, JSM_BY_CLEAR);
-    } else if (cmd->op == CB_OP_JOB_BURY && jsm_job_state(j) != JSM_JOB_BURIED) {
+    } else if (cmd->op == CB_OP_JOB_BURY && jsm_job_state(j) != CB_STATE_BURIED) {
         j->buries++;
         jsm_job_bury(j, JSM_BY_OPERATOR_BURY);
-    } else if (cmd->op == CB_OP_JOB_KICK && jsm_job_state(j) != JSM_JOB_READY) {
+    } else if (cmd->op == CB_OP_JOB_KICK && jsm_job_state(j) != CB_STATE_READY) {
         jsm_job_kick(j, JSM_BY_OPERATOR_KICK);
     }
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = cmd->id};

@@ -156,16 +156,16 @@ struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, u
 #include "common/base/cb_job_stat.def"
     j->created_ns = m->now_ns - job->age_ns;
     jsm_on_job_restored(j, job);
-    if (job->state == JSM_JOB_BURIED) {
+    if (job->state == CB_STATE_BURIED) {
         j->seq = rank;
         m->next_seq = cb_max(m->next_seq, rank + 1);
-        jsm_job_place(j, JSM_BY_RESTORE, JSM_JOB_BURIED);
-    } else if (job->state == JSM_JOB_DELAYED && job->left_ns > 0) {
+        jsm_job_place(j, JSM_BY_RESTORE, CB_STATE_BURIED);
+    } else if (job->state == CB_STATE_DELAYED && job->left_ns > 0) {
         j->seq = m->next_seq++;
         j->deadline_ns = jsm_time_add(m->now_ns, job->left_ns);
-        jsm_job_place(j, JSM_BY_RESTORE, JSM_JOB_DELAYED);
+        jsm_job_place(j, JSM_BY_RESTORE, CB_STATE_DELAYED);
     } else {
-        jsm_job_place(j, JSM_BY_RESTORE, JSM_JOB_READY);
+        jsm_job_place(j, JSM_BY_RESTORE, CB_STATE_READY);
     }
     m->total_jobs++;
     t->total_jobs++;
@@ -195,7 +195,7 @@ static uint64_t load_job(struct jsm *m, struct jsm_source *s, const struct cb_co
     };
     CB_ASSERT(cb_extras_decode(cmd->extras, &view.extras));
     struct jsm_job *j = jsm_job_restore(m, &view, m->next_seq);
-    if (jsm_job_state(j) == JSM_JOB_READY) {
+    if (jsm_job_state(j) == CB_STATE_READY) {
         jsm_offer(j);
     }
     return view.id;

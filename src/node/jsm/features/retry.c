@@ -124,11 +124,11 @@ struct cb_reply jsm_redrive(struct jsm *m, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_get_materialized(m, cmd->id);
     if (j == NULL || j->tube != jsm_tube_find(m, cmd->tube) || j->kicks != cmd->kicks ||
-        jsm_job_state(j) == JSM_JOB_RESERVED) {
+        jsm_job_state(j) == CB_STATE_RESERVED) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     struct cb_span origin = jsm_failure_origin(j);
-    if (jsm_job_state(j) != JSM_JOB_BURIED && origin.len == 0) {
+    if (jsm_job_state(j) != CB_STATE_BURIED && origin.len == 0) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     struct cb_span target = cmd->note.len > 0 ? cmd->note : origin.len > 0 ? origin : cmd->tube;

@@ -194,7 +194,7 @@ static bool overlaps(const struct jsm *m, const struct jsm_schedule_view *s)
 {
     const struct jsm_job *j = jsm_job_get(m, s->progress.last_job);
     return s->definition.skips_overlap && j != NULL &&
-           j->tube == jsm_tube_find(m, s->definition.tube) && jsm_job_state(j) != JSM_JOB_BURIED;
+           j->tube == jsm_tube_find(m, s->definition.tube) && jsm_job_state(j) != CB_STATE_BURIED;
 }
 
 /* Returns RUN, SKIPPED or REFUSED. */

@@ -138,7 +138,7 @@ static bool is_newer(const struct jsm_job *j, uint64_t version)
 
 static uint64_t time_left_ns(const struct jsm_job *j)
 {
-    bool is_delayed = jsm_job_state(j) == JSM_JOB_DELAYED;
+    bool is_delayed = jsm_job_state(j) == CB_STATE_DELAYED;
     return is_delayed ? cb_excess(j->deadline_ns, j->tube->machine->now_ns) : 0;
 }
 

@@ -410,7 +410,7 @@ bool jsm_remembered_absorbs(const struct jsm_remembered *r,
     }
     const struct jsm_job *j = jsm_job_get(t->machine, r->id);
     /* A job that failed before this feature level did not make the table forget. */
-    if (j != NULL && (j->tube != t || jsm_job_state(j) == JSM_JOB_BURIED)) {
+    if (j != NULL && (j->tube != t || jsm_job_state(j) == CB_STATE_BURIED)) {
         return false;
     }
     /* A worker that puts its own job again is about to delete it. */

@@ -24,7 +24,7 @@ struct jsm_block {
     uint64_t first_id; /* no job here has a lower id, and all on earlier blocks have */
     uint8_t n_used;    /* slots that were ever filled: a deleted job leaves a hole */
     uint8_t n_jobs;    /* never 0 */
-    uint64_t in_state[JSM_JOB_BURIED];     /* [state - 1]: the slots whose jobs' records say so */
+    uint64_t in_state[CB_STATE_BURIED];    /* [state - 1]: the slots whose jobs' records say so */
     struct jsm_job *jobs[JSM_BLOCK_SLOTS]; /* NULL: a hole */
 };
 

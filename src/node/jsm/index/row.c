@@ -8,7 +8,7 @@
 
 struct jsm_key jsm_key_of(const struct jsm_job *j)
 {
-    return (struct jsm_key){j->stored_state == JSM_JOB_DELAYED ? j->deadline_ns : j->seq, j->id};
+    return (struct jsm_key){j->stored_state == CB_STATE_DELAYED ? j->deadline_ns : j->seq, j->id};
 }
 
 bool jsm_key_less(struct jsm_key x, struct jsm_key y)

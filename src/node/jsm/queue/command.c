@@ -71,7 +71,7 @@ static struct jsm_job *job_in_state(const struct jsm_conn *c, const struct cb_co
 static void reserve_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = named_job(c, cmd);
-    if (j == NULL || jsm_job_state(j) == JSM_JOB_RESERVED) {
+    if (j == NULL || jsm_job_state(j) == CB_STATE_RESERVED) {
         jsm_reply(c, request, JSM_NOT_FOUND);
         return;
     }
@@ -99,7 +99,7 @@ static void delete_job(struct jsm_conn *c, uint64_t request, const struct cb_com
 static void bury_if(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = job_in_state(c, cmd);
-    if (j != NULL && jsm_job_state(j) != JSM_JOB_BURIED) {
+    if (j != NULL && jsm_job_state(j) != CB_STATE_BURIED) {
         j->buries++;
         jsm_job_bury(j, JSM_BY_OPERATOR_BURY);
     }
@@ -162,10 +162,10 @@ static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *
 {
     struct jsm_tube *t = c->used;
     struct jsm *m = t->machine;
-    bool takes_buried = cmd->state != 0 ? cmd->state == JSM_JOB_BURIED : t->buried.len > 0;
-    enum jsm_job_state from = takes_buried ? JSM_JOB_BURIED : JSM_JOB_DELAYED;
+    bool takes_buried = cmd->state != 0 ? cmd->state == CB_STATE_BURIED : t->buried.len > 0;
+    enum cb_state from = takes_buried ? CB_STATE_BURIED : CB_STATE_DELAYED;
     struct jsm_row *row = takes_buried ? &t->buried : &t->delayed;
-    uint64_t n = cmd->state == JSM_JOB_READY ? 0 : cb_min(cmd->count, row->len);
+    uint64_t n = cmd->state == CB_STATE_READY ? 0 : cb_min(cmd->count, row->len);
     uint64_t steps = jsm_first_waiter(t) != NULL ? n * JSM_MATCH_STEPS : n;
     if (steps > m->steps && jsm_has(m, JSM_RULE_BULK_KICK_LIMIT) &&
         jsm_exceeds(m, JSM_LIMIT_BULK_KICKS, t->n_bulk_kicks + 1)) {
@@ -187,7 +187,8 @@ static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *
 static void kick_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = named_job(c, cmd);
-    if (j == NULL || (jsm_job_state(j) != JSM_JOB_BURIED && jsm_job_state(j) != JSM_JOB_DELAYED)) {
+    if (j == NULL ||
+        (jsm_job_state(j) != CB_STATE_BURIED && jsm_job_state(j) != CB_STATE_DELAYED)) {
         jsm_reply(c, request, JSM_NOT_FOUND);
         return;
     }

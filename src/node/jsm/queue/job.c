@@ -80,15 +80,15 @@ struct jsm_job *jsm_job_get(const struct jsm *m, uint64_t id)
     return cb_map_get(&m->jobs, id);
 }
 
-enum jsm_job_state jsm_job_state(const struct jsm_job *j)
+enum cb_state jsm_job_state(const struct jsm_job *j)
 {
-    return jsm_job_is_deferred(j) ? JSM_JOB_READY : (enum jsm_job_state)j->stored_state;
+    return jsm_job_is_deferred(j) ? CB_STATE_READY : (enum cb_state)j->stored_state;
 }
 
 bool jsm_job_is_waiting(const struct jsm_job *j)
 {
-    enum jsm_job_state state = jsm_job_state(j);
-    return state == JSM_JOB_READY || state == JSM_JOB_DELAYED;
+    enum cb_state state = jsm_job_state(j);
+    return state == CB_STATE_READY || state == CB_STATE_DELAYED;
 }
 
 uint64_t jsm_job_age_ns(const struct jsm_job *j)
@@ -104,10 +104,10 @@ enum {
     NEW = JSM_STATE_BIT(NO_STATE),
     TAKEN = NEW,
     GONE = NEW,
-    READY = JSM_STATE_BIT(JSM_JOB_READY),
-    DELAYED = JSM_STATE_BIT(JSM_JOB_DELAYED),
-    RESERVED = JSM_STATE_BIT(JSM_JOB_RESERVED),
-    BURIED = JSM_STATE_BIT(JSM_JOB_BURIED),
+    READY = JSM_STATE_BIT(CB_STATE_READY),
+    DELAYED = JSM_STATE_BIT(CB_STATE_DELAYED),
+    RESERVED = JSM_STATE_BIT(CB_STATE_RESERVED),
+    BURIED = JSM_STATE_BIT(CB_STATE_BURIED),
 };
 
 static const struct {
@@ -133,11 +133,11 @@ static bool may_enter(enum jsm_transition why, unsigned state)
 static inline void count(struct jsm_tube *t, unsigned state, uint64_t n, uint64_t n_urgent)
 {
     t->machine->n_state[state] += n;
-    if (state == JSM_JOB_READY) {
+    if (state == CB_STATE_READY) {
         t->n_ready += n;
         t->n_urgent += n_urgent;
         t->machine->n_urgent += n_urgent;
-    } else if (state == JSM_JOB_RESERVED) {
+    } else if (state == CB_STATE_RESERVED) {
         t->n_reserved += n;
     }
 }
@@ -145,18 +145,18 @@ static inline void count(struct jsm_tube *t, unsigned state, uint64_t n, uint64_
 static void add_to_queue(struct jsm_job *j)
 {
     count(j->tube, j->stored_state, 1, jsm_job_is_urgent(j));
-    switch ((enum jsm_job_state)j->stored_state) {
-    case JSM_JOB_READY:
+    switch ((enum cb_state)j->stored_state) {
+    case CB_STATE_READY:
         cb_heap_insert(jsm_ask_ready_heap(j), &j->node);
         return;
-    case JSM_JOB_DELAYED:
+    case CB_STATE_DELAYED:
         jsm_row_insert(&j->tube->delayed, j);
         jsm_tube_update_timer(j->tube);
         return;
-    case JSM_JOB_RESERVED:
+    case CB_STATE_RESERVED:
         jsm_conn_hold(j->holder, j);
         return;
-    case JSM_JOB_BURIED:
+    case CB_STATE_BURIED:
         jsm_row_insert(&j->tube->buried, j);
         return;
     }
@@ -166,18 +166,18 @@ static void add_to_queue(struct jsm_job *j)
 static void remove_from_queue(struct jsm_job *j)
 {
     count(j->tube, j->stored_state, -UINT64_C(1), -(uint64_t)jsm_job_is_urgent(j));
-    switch ((enum jsm_job_state)j->stored_state) {
-    case JSM_JOB_READY:
+    switch ((enum cb_state)j->stored_state) {
+    case CB_STATE_READY:
         cb_heap_remove(jsm_ask_ready_heap(j), &j->node);
         return;
-    case JSM_JOB_DELAYED:
+    case CB_STATE_DELAYED:
         jsm_row_remove(&j->tube->delayed, j);
         jsm_tube_update_timer(j->tube);
         return;
-    case JSM_JOB_RESERVED:
+    case CB_STATE_RESERVED:
         jsm_conn_unhold(j->holder, j);
         return;
-    case JSM_JOB_BURIED:
+    case CB_STATE_BURIED:
         jsm_row_remove(&j->tube->buried, j);
         return;
     }
@@ -209,14 +209,14 @@ void jsm_job_take_out(struct jsm_job *j, enum jsm_transition why)
     }
 }
 
-static void set_state(struct jsm_job *j, enum jsm_transition why, enum jsm_job_state state)
+static void set_state(struct jsm_job *j, enum jsm_transition why, enum cb_state state)
 {
     CB_ASSERT(j->stored_state == NO_STATE && may_enter(why, state));
-    CB_ASSERT((j->holder != NULL) == (state == JSM_JOB_RESERVED));
+    CB_ASSERT((j->holder != NULL) == (state == CB_STATE_RESERVED));
     jsm_catalog_set_state(j, (uint8_t)state);
 }
 
-static void enter(struct jsm_job *j, enum jsm_transition why, enum jsm_job_state state)
+static void enter(struct jsm_job *j, enum jsm_transition why, enum cb_state state)
 {
     set_state(j, why, state);
     add_to_queue(j);
@@ -230,9 +230,9 @@ void jsm_job_make_due_in(struct jsm_job *j, enum jsm_transition why, uint64_t de
     if (delay_ns > 0) {
         j->seq = m->next_seq++;
         j->deadline_ns = jsm_time_add(m->now_ns, delay_ns);
-        enter(j, why, JSM_JOB_DELAYED);
+        enter(j, why, CB_STATE_DELAYED);
     } else {
-        enter(j, why, JSM_JOB_READY);
+        enter(j, why, CB_STATE_READY);
         jsm_offer(j);
     }
 }
@@ -250,14 +250,14 @@ void jsm_job_reserve(struct jsm_job *j,
     j->deadline_ns = jsm_time_add(m->now_ns, jsm_seconds(j->ttr));
     j->reserves++;
     jsm_on_run_starting(j);
-    enter(j, why, JSM_JOB_RESERVED);
+    enter(j, why, CB_STATE_RESERVED);
 }
 
 void jsm_job_bury(struct jsm_job *j, enum jsm_transition why)
 {
     jsm_job_take_out(j, why);
     j->seq = j->tube->machine->next_seq++;
-    enter(j, why, JSM_JOB_BURIED);
+    enter(j, why, CB_STATE_BURIED);
 }
 
 void jsm_job_kick(struct jsm_job *j, enum jsm_transition why)
@@ -282,7 +282,7 @@ void jsm_job_delete(struct jsm_job *j, enum jsm_transition why)
 
 void jsm_job_touch(struct jsm_job *j)
 {
-    CB_ASSERT(jsm_job_state(j) == JSM_JOB_RESERVED);
+    CB_ASSERT(jsm_job_state(j) == CB_STATE_RESERVED);
     jsm_on_job_touching(j);
     j->deadline_ns = jsm_time_add(j->tube->machine->now_ns, jsm_seconds(j->ttr));
     cb_heap_update(&j->holder->held, &j->node);
@@ -311,15 +311,12 @@ void jsm_job_move(struct jsm_job *j, enum jsm_transition why, struct jsm_tube *t
 
 /* ---- transitions of many jobs at once, and of loaded ones ---- */
 
-void jsm_jobs_defer(struct jsm_tube *t,
-                    enum jsm_transition why,
-                    enum jsm_job_state from,
-                    uint64_t n,
-                    uint64_t n_urgent)
+void jsm_jobs_defer(
+    struct jsm_tube *t, enum jsm_transition why, enum cb_state from, uint64_t n, uint64_t n_urgent)
 {
-    CB_ASSERT(may_leave(why, from) && may_enter(why, JSM_JOB_READY));
+    CB_ASSERT(may_leave(why, from) && may_enter(why, CB_STATE_READY));
     count(t, from, -n, 0);
-    count(t, JSM_JOB_READY, n, n_urgent);
+    count(t, CB_STATE_READY, n, n_urgent);
     t->n_deferred += n;
     jsm_on_jobs_deferred(t);
 }
@@ -330,13 +327,13 @@ void jsm_job_complete_deferred(struct jsm_job *j, enum jsm_transition why)
     jsm_on_deferred_job_leaving(j);
     clear_state(j);
     j->tube->n_deferred--;
-    set_state(j, why, JSM_JOB_READY);
+    set_state(j, why, CB_STATE_READY);
     cb_heap_insert(jsm_ask_ready_heap(j), &j->node);
     jsm_on_job_entered(j, why);
     jsm_mark(j->tube->machine, &j->stored);
 }
 
-void jsm_job_place(struct jsm_job *j, enum jsm_transition why, enum jsm_job_state state)
+void jsm_job_place(struct jsm_job *j, enum jsm_transition why, enum cb_state state)
 {
     CB_ASSERT(may_leave(why, NO_STATE));
     set_state(j, why, state);

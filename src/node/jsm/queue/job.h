@@ -52,7 +52,7 @@ void jsm_job_destroy(struct jsm_job *j);
 /* Returns NULL if there is no such job. */
 struct jsm_job *jsm_job_get(const struct jsm *m, uint64_t id);
 /* Returns the state that clients see. */
-enum jsm_job_state jsm_job_state(const struct jsm_job *j);
+enum cb_state jsm_job_state(const struct jsm_job *j);
 /* Returns true if the job is ready or delayed. */
 bool jsm_job_is_waiting(const struct jsm_job *j);
 uint64_t jsm_job_age_ns(const struct jsm_job *j);
@@ -79,14 +79,11 @@ void jsm_job_take_out(struct jsm_job *j, enum jsm_transition why);
 void jsm_job_move(struct jsm_job *j, enum jsm_transition why, struct jsm_tube *to);
 /* Gives a new job the state that it had elsewhere. The caller has set its deadline, seq and holder.
  * No waiting worker gets it. */
-void jsm_job_place(struct jsm_job *j, enum jsm_transition why, enum jsm_job_state state);
+void jsm_job_place(struct jsm_job *j, enum jsm_transition why, enum cb_state state);
 
 /* For bulk/: counts `n` jobs of the tube as ready, although their records keep the state `from`. */
-void jsm_jobs_defer(struct jsm_tube *t,
-                    enum jsm_transition why,
-                    enum jsm_job_state from,
-                    uint64_t n,
-                    uint64_t n_urgent);
+void jsm_jobs_defer(
+    struct jsm_tube *t, enum jsm_transition why, enum cb_state from, uint64_t n, uint64_t n_urgent);
 /* For bulk/: makes the record of such a job ready too. It has left its batch. */
 void jsm_job_complete_deferred(struct jsm_job *j, enum jsm_transition why);
 

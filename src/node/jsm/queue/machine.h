@@ -51,7 +51,7 @@ struct jsm {
     /* The counters of `stats`. */
     uint64_t counters[JSM_COUNTER_COUNT];
     uint64_t job_timeouts, total_jobs, total_connections;
-    uint64_t n_state[JSM_JOB_BURIED + 1], n_urgent;
+    uint64_t n_state[CB_STATE_BURIED + 1], n_urgent;
     uint64_t n_conns, n_producers, n_workers, n_waiting, n_watches;
 
     /* job.c */

@@ -6,7 +6,7 @@
 
 void jsm_requeue(struct jsm_job *j, enum jsm_transition why)
 {
-    CB_ASSERT(jsm_job_state(j) == JSM_JOB_RESERVED);
+    CB_ASSERT(jsm_job_state(j) == CB_STATE_RESERVED);
     uint64_t delay_ns = why == JSM_BY_RELEASE ? jsm_seconds(j->delay) : 0;
     jsm_on_run_ending(j, why);
     if (why == JSM_BY_BURY) {

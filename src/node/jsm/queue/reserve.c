@@ -172,7 +172,7 @@ static void grant_waiter(struct jsm_conn *c, struct jsm_job *j)
 
 void jsm_offer(struct jsm_job *j)
 {
-    CB_ASSERT(j->stored_state == JSM_JOB_READY);
+    CB_ASSERT(j->stored_state == CB_STATE_READY);
     if (cb_heap_node_is_in(&j->tube->unmatched)) {
         return;
     }

@@ -44,14 +44,14 @@ static void encode_job(const struct jsm_stored *s, struct cb_buf *b)
     cb_put_varint(b, j->releases);
     cb_put_varint(b, j->buries);
     cb_put_varint(b, j->kicks);
-    if (j->stored_state == JSM_JOB_DELAYED || j->stored_state == JSM_JOB_RESERVED) {
+    if (j->stored_state == CB_STATE_DELAYED || j->stored_state == CB_STATE_RESERVED) {
         cb_put_u64(b, j->deadline_ns);
     }
-    if (j->stored_state == JSM_JOB_BURIED || j->stored_state == JSM_JOB_RESERVED ||
-        (j->stored_state == JSM_JOB_DELAYED && j->seq > 0)) {
+    if (j->stored_state == CB_STATE_BURIED || j->stored_state == CB_STATE_RESERVED ||
+        (j->stored_state == CB_STATE_DELAYED && j->seq > 0)) {
         cb_put_varint(b, j->seq);
     }
-    if (j->stored_state == JSM_JOB_RESERVED) {
+    if (j->stored_state == CB_STATE_RESERVED) {
         cb_put_varint(b, j->holder->session->id);
         cb_put_varint(b, j->holder->number);
         if (j->request != 0) {
@@ -77,14 +77,14 @@ bool jsm_job_fields_read(struct cb_reader *r, uint32_t level, struct jsm_job_fie
     f->stats.releases = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
     f->stats.buries = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
     f->stats.kicks = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    if (f->state == JSM_JOB_DELAYED || f->state == JSM_JOB_RESERVED) {
+    if (f->state == CB_STATE_DELAYED || f->state == CB_STATE_RESERVED) {
         f->deadline_ns = cb_get_u64(r);
     }
-    if (f->state == JSM_JOB_BURIED || f->state == JSM_JOB_RESERVED ||
-        (f->state == JSM_JOB_DELAYED && r->p != r->end)) {
+    if (f->state == CB_STATE_BURIED || f->state == CB_STATE_RESERVED ||
+        (f->state == CB_STATE_DELAYED && r->p != r->end)) {
         f->seq = cb_get_varint(r);
     }
-    return !r->failed && f->state >= JSM_JOB_READY && f->state <= JSM_JOB_BURIED &&
+    return !r->failed && f->state >= CB_STATE_READY && f->state <= CB_STATE_BURIED &&
            f->stats.ttr > 0;
 }
 
@@ -101,7 +101,7 @@ static bool fits_the_state(const struct jsm_load *l, const struct jsm_job_fields
 {
     const struct jsm *m = l->m;
     const struct cb_extras *x = &f->extras;
-    bool lacks_place = x->group.len > 0 && x->place == 0 && f->state != JSM_JOB_DELAYED;
+    bool lacks_place = x->group.len > 0 && x->place == 0 && f->state != CB_STATE_DELAYED;
     return l->b == 0 && l->a < m->next_job_id && jsm_job_get(m, l->a) == NULL &&
            f->seq < m->next_seq && m->now_ns - f->created_ns <= INT64_MAX && !lacks_place &&
            (x->place == 0 || x->place < m->next_seq);
@@ -119,10 +119,10 @@ static bool load_job(struct jsm_load *l)
         return false;
     }
     uint64_t request = 0;
-    struct jsm_conn *holder = f.state == JSM_JOB_RESERVED ? read_holder(l, &request) : NULL;
+    struct jsm_conn *holder = f.state == CB_STATE_RESERVED ? read_holder(l, &request) : NULL;
     struct jsm_tube *t = cb_map_get(&m->tubes_by_id, f.tube_id);
     if (!cb_reader_done(&l->r) || t == NULL || l->a <= t->catalog.last_id ||
-        (f.state == JSM_JOB_RESERVED && holder == NULL)) {
+        (f.state == CB_STATE_RESERVED && holder == NULL)) {
         return false;
     }
     struct jsm_job *j = jsm_job_create(m, l->a, t, NULL);
@@ -135,7 +135,7 @@ static bool load_job(struct jsm_load *l)
     j->request = request;
     jsm_record_loaded(l, &j->stored);
     jsm_on_job_loaded(j, &f.extras);
-    jsm_job_place(j, JSM_BY_LOAD, (enum jsm_job_state)f.state);
+    jsm_job_place(j, JSM_BY_LOAD, (enum cb_state)f.state);
     return true;
 }
 

@@ -36,8 +36,8 @@ static bool read_job(struct cb_reader *r, struct jsm_salvaged *out)
     out->job.extras = f.extras;
     out->tube_id = f.tube_id;
     out->created_ns = f.created_ns;
-    out->until_ns = f.state == JSM_JOB_DELAYED ? f.deadline_ns : 0;
-    out->rank = f.state == JSM_JOB_BURIED ? f.seq : 0;
+    out->until_ns = f.state == CB_STATE_DELAYED ? f.deadline_ns : 0;
+    out->rank = f.state == CB_STATE_BURIED ? f.seq : 0;
     return is_valid;
 }
 

@@ -94,12 +94,12 @@ static uint64_t load_bulk_kick(struct jsm_load *l, struct jsm_tube *t, uint64_t 
     uint8_t first = cb_get_u8(r);
     uint8_t from = first & (KICK_STAMPED - 1);
     uint64_t seq = cb_get_varint(r);
-    bool may_have_stamp = from == JSM_JOB_BURIED || jsm_has(l->m, JSM_RULE_KICK_RESTARTS_DELAYED);
-    if ((from != JSM_JOB_DELAYED && from != JSM_JOB_BURIED) || seq <= last_seq ||
+    bool may_have_stamp = from == CB_STATE_BURIED || jsm_has(l->m, JSM_RULE_KICK_RESTARTS_DELAYED);
+    if ((from != CB_STATE_DELAYED && from != CB_STATE_BURIED) || seq <= last_seq ||
         seq >= l->m->next_seq || (first != from && !may_have_stamp)) {
         return 0;
     }
-    struct jsm_bulk_kick *s = jsm_bulk_kick_create(t, (enum jsm_job_state)from, seq);
+    struct jsm_bulk_kick *s = jsm_bulk_kick_create(t, (enum cb_state)from, seq);
     s->limit.a = cb_get_u64(r);
     s->limit.b = cb_get_varint_max(r, CB_ID_MAX);
     s->stamp_ns = first != from ? cb_get_varint_max(r, l->m->now_ns) : 0;

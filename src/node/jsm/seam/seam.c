@@ -409,7 +409,7 @@ static void leave_indexes(struct jsm_job *j)
 
 void jsm_on_job_leaving(struct jsm_job *j)
 {
-    if (j->stored_state == JSM_JOB_RESERVED) {
+    if (j->stored_state == CB_STATE_RESERVED) {
         jsm_activity_run_ends(j);
     }
     jsm_expiry_remove(j);
@@ -446,7 +446,7 @@ void jsm_on_job_entered(struct jsm_job *j, enum jsm_transition why)
             jsm_throttle_count_grant(j->tube);
         }
     }
-    if (j->stored_state == JSM_JOB_BURIED && why != JSM_BY_LOAD && why != JSM_BY_RESTORE) {
+    if (j->stored_state == CB_STATE_BURIED && why != JSM_BY_LOAD && why != JSM_BY_RESTORE) {
         give_up_on(j);
     }
     jsm_event_job_entered(j, why);
@@ -541,7 +541,7 @@ bool jsm_ask_to_reroute(struct jsm_job *j, enum jsm_transition why, uint64_t del
     return backoff_ns > 0;
 }
 
-uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum jsm_job_state from)
+uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum cb_state from)
 {
     return jsm_expiry_kick_stamp(t, from);
 }

@@ -105,7 +105,7 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why);
 bool jsm_ask_to_reroute(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns);
 
 /* Returns a stamp that jsm_on_job_kicked gets for jobs that are kicked now. */
-uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum jsm_job_state from);
+uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum cb_state from);
 /* It is about to leave its state because of a kick, which may have been earlier. */
 void jsm_on_job_kicked(struct jsm_job *j, uint64_t stamp_ns);
 

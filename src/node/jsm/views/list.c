@@ -36,11 +36,11 @@ static uint64_t list_all_tubes(const struct jsm *m, const struct jsm_listing *l)
 static unsigned states_of(const struct jsm_tube *t, enum cb_condition condition)
 {
     if (condition == CB_CONDITION_FAILED) {
-        return JSM_STATE_BIT(JSM_JOB_BURIED) |
-               (t->n_dead_letters + t->n_deferred > 0 ? JSM_STATE_BIT(JSM_JOB_READY) : 0);
+        return JSM_STATE_BIT(CB_STATE_BURIED) |
+               (t->n_dead_letters + t->n_deferred > 0 ? JSM_STATE_BIT(CB_STATE_READY) : 0);
     }
     if (condition == CB_CONDITION_RETRYING) {
-        return t->n_retrying > 0 ? JSM_STATE_BIT(JSM_JOB_DELAYED) : 0;
+        return t->n_retrying > 0 ? JSM_STATE_BIT(CB_STATE_DELAYED) : 0;
     }
     return JSM_STATES_ALL;
 }
@@ -57,7 +57,7 @@ static const struct jsm_block *seek(const struct jsm_tube *t, uint64_t id)
 static uint64_t slots_in(const struct jsm_block *s, unsigned states)
 {
     uint64_t slots = 0;
-    for (unsigned state = JSM_JOB_READY; state <= JSM_JOB_BURIED; state++) {
+    for (unsigned state = CB_STATE_READY; state <= CB_STATE_BURIED; state++) {
         slots |= (states & JSM_STATE_BIT(state)) != 0 ? s->in_state[state - 1] : 0;
     }
     return slots;
@@ -85,7 +85,7 @@ list_by_age(const struct jsm_tube *t, const struct jsm_group *only, const struct
     uint64_t from = backward && l->from == 0 ? UINT64_MAX : l->from;
     unsigned states = l->states & states_of(t, l->condition);
     /* A deferred job is ready whatever its record, and with it the catalog, says. */
-    bool wants_deferred = t->n_deferred > 0 && (states & JSM_STATE_BIT(JSM_JOB_READY)) != 0;
+    bool wants_deferred = t->n_deferred > 0 && (states & JSM_STATE_BIT(CB_STATE_READY)) != 0;
     const struct jsm_block *s = seek(t, from);
     for (uint64_t steps = 0; s != NULL; steps++) {
         if (steps >= l->steps) {
@@ -125,7 +125,7 @@ uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
     CB_LIST_FOREACH(it, &t->catalog.blocks)
     {
         const struct jsm_block *s = CB_CONTAINER(it, struct jsm_block, link);
-        for (uint64_t slots = slots_in(s, JSM_STATE_BIT(JSM_JOB_READY)); slots != 0;) {
+        for (uint64_t slots = slots_in(s, JSM_STATE_BIT(CB_STATE_READY)); slots != 0;) {
             const struct jsm_job *j = take_first(s, &slots, false);
             longest_ns = cb_max(longest_ns, age_without_delay_ns(j));
             if (longest_ns >= jsm_job_age_ns(j) || --left == 0) {
@@ -290,7 +290,7 @@ static void take_turn(struct preview *p, struct lane *lane, uint64_t seq)
         add_group_at(p, 2 * (uint64_t)lane->by_rank->pos + 2);
         lane->by_rank = NULL;
     }
-    bool was_ready = next_job(lane)->stored_state == JSM_JOB_READY;
+    bool was_ready = next_job(lane)->stored_state == CB_STATE_READY;
     if (was_ready && --lane->n_ready == 0) {
         remove_lane(p, lane);
         return;
@@ -304,7 +304,7 @@ static void take_turn(struct preview *p, struct lane *lane, uint64_t seq)
     }
     const struct jsm_job *j = next_job(lane);
     bool takes_turns = p->tube->groups != NULL && p->tube->groups->rules.takes_turns;
-    lane->rank.is_throttled |= j->stored_state != JSM_JOB_READY;
+    lane->rank.is_throttled |= j->stored_state != CB_STATE_READY;
     lane->rank.pri = j->pri;
     lane->rank.turn = (struct jsm_turn){.last_id = takes_turns ? UINT64_MAX : j->id, .seq = seq};
     cb_heap_update(&p->lanes, &lane->node);
@@ -328,7 +328,7 @@ static uint64_t list_by_priority(const struct jsm_tube *t,
     for (; p.lanes.len > 0 && rank <= l->steps; rank++) {
         struct lane *lane = CB_CONTAINER(p.lanes.nodes[0], struct lane, node);
         const struct jsm_job *j = next_job(lane);
-        if (rank >= l->from && j->stored_state == JSM_JOB_READY && !offer(l, j)) {
+        if (rank >= l->from && j->stored_state == CB_STATE_READY && !offer(l, j)) {
             break;
         }
         take_turn(&p, lane, rank);

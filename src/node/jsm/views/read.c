@@ -9,10 +9,10 @@ void jsm_read_stats(const struct jsm *m, struct jsm_view *out)
 {
     *out = (struct jsm_view){
         .urgent = m->n_urgent,
-        .ready = m->n_state[JSM_JOB_READY],
-        .reserved = m->n_state[JSM_JOB_RESERVED],
-        .delayed = m->n_state[JSM_JOB_DELAYED],
-        .buried = m->n_state[JSM_JOB_BURIED],
+        .ready = m->n_state[CB_STATE_READY],
+        .reserved = m->n_state[CB_STATE_RESERVED],
+        .delayed = m->n_state[CB_STATE_DELAYED],
+        .buried = m->n_state[CB_STATE_BURIED],
         .job_timeouts = m->job_timeouts,
         .total_jobs = m->total_jobs,
         .tubes = m->n_tubes > 0 ? m->n_tubes : 1, /* default is there before the first entry */
@@ -67,8 +67,8 @@ bool jsm_read_tube(const struct jsm *m, struct cb_span name, struct jsm_tube_vie
 
 void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_view *out)
 {
-    enum jsm_job_state state = jsm_job_state(j);
-    bool is_timed = state == JSM_JOB_RESERVED || state == JSM_JOB_DELAYED;
+    enum cb_state state = jsm_job_state(j);
+    bool is_timed = state == CB_STATE_RESERVED || state == CB_STATE_DELAYED;
     *out = (struct jsm_job_view){
         .id = j->id,
         .tube = jsm_tube_name(j->tube),
@@ -86,7 +86,7 @@ void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_v
     out->failure = out->extras.failure;
     out->origin = out->extras.origin;
     jsm_failure_view(j, out);
-    if (out->state == JSM_JOB_RESERVED) {
+    if (out->state == CB_STATE_RESERVED) {
         out->holder = cb_peer_address(j->holder->peer);
         out->holder_proxy = jsm_session_address(j->holder->session);
     }
@@ -112,7 +112,7 @@ bool jsm_read_is_held(const struct jsm *m, uint64_t session, const struct jsm_re
 {
     const struct jsm_job *j = jsm_job_get(m, grant->id);
     const struct jsm_conn *c = jsm_read_conn(m, session, grant->conn);
-    return j != NULL && c != NULL && jsm_job_state(j) == JSM_JOB_RESERVED && j->holder == c &&
+    return j != NULL && c != NULL && jsm_job_state(j) == CB_STATE_RESERVED && j->holder == c &&
            j->request == grant->request;
 }
 
@@ -131,17 +131,17 @@ static const struct jsm_job *first_ready(const struct jsm_tube *t)
 bool jsm_read_head(const struct jsm *m,
                    uint64_t session,
                    uint64_t conn,
-                   enum jsm_job_state state,
+                   enum cb_state state,
                    struct jsm_job_view *out)
 {
     const struct jsm_tube *t = used_by(m, session, conn);
     if (t == NULL) {
         return false;
     }
-    CB_ASSERT(state != JSM_JOB_RESERVED);
-    const struct jsm_job *j = state == JSM_JOB_READY     ? first_ready(t)
-                              : state == JSM_JOB_DELAYED ? jsm_row_first(&t->delayed)
-                                                         : jsm_row_first(&t->buried);
+    CB_ASSERT(state != CB_STATE_RESERVED);
+    const struct jsm_job *j = state == CB_STATE_READY     ? first_ready(t)
+                              : state == CB_STATE_DELAYED ? jsm_row_first(&t->delayed)
+                                                          : jsm_row_first(&t->buried);
     if (j != NULL) {
         jsm_view_job(m, j, out);
     }

@@ -187,9 +187,9 @@ static void read_results_are_checked(void **state)
     assert_int_equal(decode_read_result(job), WIRE_BAD_TUBE_NAME);
     job.stats.job.tube = cb_span_str("t");
     assert_int_equal(decode_read_result(job), WIRE_BAD_OP);
-    job.stats.job.state = WIRE_JOB_STATE_END;
+    job.stats.job.state = CB_STATE_BURIED + 1;
     assert_int_equal(decode_read_result(job), WIRE_BAD_OP);
-    job.stats.job.state = WIRE_JOB_BURIED;
+    job.stats.job.state = CB_STATE_BURIED;
     assert_int_equal(decode_read_result(job), WIRE_OK);
     assert_int_equal(decode_read_result((struct wire_read_result){.outcome = WIRE_TIMED_OUT}),
                      WIRE_OK);
@@ -319,7 +319,7 @@ static void cut_and_changed_messages_do_no_harm(void **state)
         {.read = 2, .stats_kind = WIRE_STATS_ALL},
         {.read = 3,
          .stats_kind = WIRE_STATS_JOB,
-         .stats.job = {.tube = tubes[0], .state = WIRE_JOB_READY}},
+         .stats.job = {.tube = tubes[0], .state = CB_STATE_READY}},
     };
     struct wire_result result = {1, 2, 3, WIRE_RESERVED, 0, 6, cb_span_str("body"), {0}};
     struct wire_to_proxy m = {

@@ -117,7 +117,7 @@ static void to_proxy_is_frozen(void **state)
         {.stats_kind = WIRE_STATS_JOB,
          .stats.job = {.id = 1,
                        .tube = cb_span_str("t"),
-                       .state = WIRE_JOB_BURIED,
+                       .state = CB_STATE_BURIED,
                        .pri = 2,
                        .delay = 3,
                        .ttr = 4,
@@ -333,7 +333,7 @@ static void fill_result(struct wire_result *r, uint64_t number)
     }
     if (r->outcome == WIRE_RESERVED && cb_rng_chance(&rng, 1, 2)) {
         r->stats = (struct cb_job_stats){
-            .id = r->id, .tube = some_name(), .state = WIRE_JOB_RESERVED, .left_ns = some_u64()};
+            .id = r->id, .tube = some_name(), .state = CB_STATE_RESERVED, .left_ns = some_u64()};
     }
     if (r->outcome == WIRE_WATCHING || r->outcome == WIRE_KICKED) {
         r->count = some_u32();

@@ -16,8 +16,8 @@
 
 static inline struct archive_job sample_job(uint32_t i)
 {
-    static const enum archive_state states[] = {ARCHIVE_BURIED, ARCHIVE_READY, ARCHIVE_DELAYED,
-                                                ARCHIVE_BURIED};
+    static const enum cb_state states[] = {CB_STATE_BURIED, CB_STATE_READY, CB_STATE_DELAYED,
+                                           CB_STATE_BURIED};
     static const uint64_t ranks[] = {2, 0, 0, 1};
     return (struct archive_job){
         .id = 5 + ((uint64_t)i << 33),
@@ -26,7 +26,7 @@ static inline struct archive_job sample_job(uint32_t i)
         .delay_s = i,
         .ttr_s = 60 + i,
         .created_ns = SAMPLE_NS - i,
-        .due_ns = states[i] == ARCHIVE_DELAYED ? 4 * SAMPLE_NS : 0,
+        .due_ns = states[i] == CB_STATE_DELAYED ? 4 * SAMPLE_NS : 0,
         .rank = ranks[i],
         .counts = {1, 2, 3, 4, 5 + i},
         .tube = cb_span_str(i == 1 ? "default" : "mail"),

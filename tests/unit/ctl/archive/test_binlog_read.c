@@ -18,7 +18,7 @@ static uint64_t next_id;
 static size_t add_job(int file, uint64_t id)
 {
     const struct archive_job job = {.id = id,
-                                    .state = ARCHIVE_READY,
+                                    .state = CB_STATE_READY,
                                     .ttr_s = 60,
                                     .tube = cb_span_str("mail"),
                                     .body = cb_span_str("body")};

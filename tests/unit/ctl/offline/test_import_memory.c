@@ -30,7 +30,7 @@ static struct archive_job job_of(uint64_t id)
 {
     struct archive_job job = sample_job((uint32_t)(id % SAMPLE_JOBS));
     job.id = id;
-    job.rank = job.state == ARCHIVE_BURIED ? JOBS + 1 - id : 0;
+    job.rank = job.state == CB_STATE_BURIED ? JOBS + 1 - id : 0;
     job.tube = id <= EARLY_JOBS ? cb_span_str("early") : job.tube;
     return job;
 }

@@ -107,7 +107,7 @@ static uint32_t seeded_level(enum cb_policy_key key, const char *origin)
     cb_policy_encode(&set, &policy);
     machine_put_extras(&extras, (struct cb_extras){.origin = cb_span_str(origin), .open_runs = 1});
     const struct archive_job job = {.id = 1,
-                                    .state = ARCHIVE_READY,
+                                    .state = CB_STATE_READY,
                                     .ttr_s = 1,
                                     .counts = {[ARCHIVE_RESERVES] = 1},
                                     .tube = cb_span_str("mail"),

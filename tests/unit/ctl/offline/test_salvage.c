@@ -35,7 +35,7 @@ static struct archive_job job_of(uint64_t id)
     static uint8_t body[3 * PAGE];
     struct archive_job job = sample_job((uint32_t)(id % SAMPLE_JOBS));
     job.id = id;
-    job.rank = job.state == ARCHIVE_BURIED ? JOBS - id + 1 : 0;
+    job.rank = job.state == CB_STATE_BURIED ? JOBS - id + 1 : 0;
     job.body = cb_span(body, id % 50 == 0 ? sizeof(body) : 8 + id % 100);
     for (size_t i = 0; i < job.body.len; i++) {
         body[i] = (uint8_t)(id >> i % 2 * 8) + (uint8_t)(i / 2);
@@ -60,7 +60,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *got)
                     got->delay_s == job.delay_s && got->rank == job.rank &&
                     got->due_ns >= job.due_ns && cb_span_eq(got->tube, job.tube) &&
                     memcmp(got->counts, job.counts, sizeof(job.counts)) == 0;
-    assert_true(is_exact || got->state == ARCHIVE_BURIED);
+    assert_true(is_exact || got->state == CB_STATE_BURIED);
     seen.exact += is_exact;
     seen.buried += !is_exact;
     return true;

@@ -166,7 +166,7 @@ static void queries_out_of_range_are_refused(void **state)
     static const struct wire_job_query bad[] = {
         {.tube = ""},
         {.tube = "a b"},
-        {.tube = "a", .state = WIRE_JOB_BURIED + 1},
+        {.tube = "a", .state = CB_STATE_BURIED + 1},
         {.tube = "a", .order = WIRE_ORDER_PRIORITY + 1},
         {.tube = "a", .limit = WIRE_PAGE_ROWS_MAX + 1},
     };

@@ -269,7 +269,7 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
         c.count = percent(l, 80) ? JSM_STATES_ALL : below(l, 32);
         break;
     case CB_OP_REDRIVE:
-        (void)name_job(l, &c, JSM_STATE_BIT(percent(l, 50) ? JSM_JOB_BURIED : JSM_JOB_READY));
+        (void)name_job(l, &c, JSM_STATE_BIT(percent(l, 50) ? CB_STATE_BURIED : CB_STATE_READY));
         c.note = percent(l, 60) ? cb_span_str(tubes[below(l, COUNT(tubes))]) : CB_SPAN_NULL;
         break;
     case CB_OP_TUBE_PAUSE:
@@ -333,10 +333,10 @@ static struct cb_command any_command(struct seeded_log *l,
     if ((fields & CB_FIELD_BIT(id)) != 0) {
         c.id = is_own && conn->n_held > 0
                    ? conn->held[(conn->n_held - 1 - below(l, cb_min(conn->n_held, 2))) % 8]
-                   : any_job(l, JSM_STATES_ALL & ~JSM_STATE_BIT(JSM_JOB_RESERVED), &job);
+                   : any_job(l, JSM_STATES_ALL & ~JSM_STATE_BIT(CB_STATE_RESERVED), &job);
     }
     if ((fields & CB_FIELD_BIT(state)) != 0) {
-        bool is_known = job.id != 0 && job.state != JSM_JOB_RESERVED;
+        bool is_known = job.id != 0 && job.state != CB_STATE_RESERVED;
         c.state = is_known && percent(l, 80) ? job.state : any_state(l);
     }
     if ((fields & CB_FIELD_BIT(tube)) != 0) {
@@ -568,7 +568,7 @@ struct jsm_entry seeded_log_next(struct seeded_log *l, const struct jsm *m, uint
         add_command(l);
     }
     if (jsm_level(m) >= 3 && percent(l, 20)) {
-        uint64_t id = any_job(l, JSM_STATE_BIT(JSM_JOB_READY), &job);
+        uint64_t id = any_job(l, JSM_STATE_BIT(CB_STATE_READY), &job);
         add(l, (struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB, .number = cb_max(id, 1)});
     }
     add_recoveries(l);

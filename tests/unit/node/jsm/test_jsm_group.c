@@ -227,7 +227,7 @@ static void blocking_jobs_do_not_use_up_a_listing(void **state)
         GETS("1 [1]") GETS("2 [2]") GETS("3 [3]") GETS("4 [4]") "c1> bury 1 0; c1> release 2 0 9");
     unsigned count = 0;
     const struct jsm_listing l = {.tube = cb_span_str("default"), .order = JSM_ORDER_PRIORITY,
-        .states = JSM_STATE_BIT(JSM_JOB_READY), .steps = 4, .visit = count_job, .data = &count};
+        .states = JSM_STATE_BIT(CB_STATE_READY), .steps = 4, .visit = count_job, .data = &count};
     assert_int_not_equal(jsm_list(jsm_script_machine(*state), &l), 0);
     assert_int_equal(count, 2);
 }

@@ -72,7 +72,7 @@ static void a_wrong_number_is_noticed(void **state)
     struct jsm_store store = {0};
     jsm_store_drain(&store, m);
     uint64_t *numbers[] = {
-        &m->n_state[JSM_JOB_BURIED],
+        &m->n_state[CB_STATE_BURIED],
         &m->n_urgent,
         &m->body_bytes,
         &m->tubes[0]->n_ready,

@@ -259,7 +259,7 @@ static void a_reservation_that_ran_out_without_a_leader_survives_resume(void **s
     jsm_apply(m, jsm_index(m) + 1, &e);
     struct jsm_job_view v;
     assert_true(jsm_read_job(m, 1, &v));
-    assert_int_equal(v.state, JSM_JOB_RESERVED);
+    assert_int_equal(v.state, CB_STATE_RESERVED);
     jsm_script_destroy(s);
 }
 

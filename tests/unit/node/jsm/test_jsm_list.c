@@ -62,8 +62,9 @@ static bool visit(void *data, const struct jsm_job_view *v)
 
 static bool is_in_condition(const struct jsm_job_view *v, enum cb_condition condition)
 {
-    return condition == CB_CONDITION_FAILED ? v->state == JSM_JOB_BURIED || v->extras.origin.len > 0
-           : condition == CB_CONDITION_RETRYING ? v->state == JSM_JOB_DELAYED && v->releases > 0
+    return condition == CB_CONDITION_FAILED
+               ? v->state == CB_STATE_BURIED || v->extras.origin.len > 0
+           : condition == CB_CONDITION_RETRYING ? v->state == CB_STATE_DELAYED && v->releases > 0
                                                 : true;
 }
 
@@ -87,7 +88,7 @@ static void check_a_listing(const struct jsm *m)
     l.data = &seen;
     l.condition = by_age ? below(CB_CONDITION_END) : CB_CONDITION_NONE;
     l.tube.len = l.condition != CB_CONDITION_NONE && below(2) ? 0 : l.tube.len;
-    l.states = by_age ? below(32) & JSM_STATES_ALL : JSM_STATE_BIT(JSM_JOB_READY);
+    l.states = by_age ? below(32) & JSM_STATES_ALL : JSM_STATE_BIT(CB_STATE_READY);
     l.from = by_age ? below(2) * below(jsm_read_next_id(m) + 2) : 0;
     l.steps = by_age ? 1 + below(100) : UINT32_MAX;
     if (!jsm_list_is_possible(m, &l)) {

@@ -47,7 +47,7 @@ static uint32_t change(struct jsm_script *s, enum cb_op op, uint64_t id, uint32_
     const struct cb_command command = {.op = op,
                                        .id = id,
                                        .tube = cb_span_str("default"),
-                                       .count = JSM_STATE_BIT(JSM_JOB_RESERVED),
+                                       .count = JSM_STATE_BIT(CB_STATE_RESERVED),
                                        .reserves = reserves};
     return operate(s, command).code;
 }

@@ -133,7 +133,7 @@ static void answers_wait_for_those_before_them(void **state)
     job->stats_kind = WIRE_STATS_JOB;
     job->stats.job = (struct cb_job_stats){.id = 4,
                                            .tube = cb_span_str("t"),
-                                           .state = WIRE_JOB_DELAYED,
+                                           .state = CB_STATE_DELAYED,
                                            .pri = 1,
                                            .delay = 9,
                                            .ttr = 3,

@@ -163,7 +163,7 @@ static void grant(uint64_t request, uint32_t left_s)
     rig_result(r, ++last_result, request, 1, WIRE_RESERVED);
     r->reply.results[0].stats = (struct cb_job_stats){.id = 77,
                                                       .tube = cb_span_str("default"),
-                                                      .state = WIRE_JOB_RESERVED,
+                                                      .state = CB_STATE_RESERVED,
                                                       .age_ns = 950 * CB_NS_PER_MS,
                                                       .left_ns = left_s * CB_NS_PER_S};
     rig_deliver(r, r->last_seq, request);

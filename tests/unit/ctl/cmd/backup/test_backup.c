@@ -37,7 +37,7 @@ static void only_the_named_tubes_pass(void **state)
     sample_pour(tally_sink(&first, &some, tally_sink(&second, &all, NULL)));
     assert_true(!first.is_found[0] && first.is_found[1]);
     assert_int_equal(second.jobs, 3);
-    assert_int_equal(second.in_state[ARCHIVE_BURIED], 2);
+    assert_int_equal(second.in_state[CB_STATE_BURIED], 2);
     assert_int_equal(second.largest, sample_job(3).body.len);
 }
 

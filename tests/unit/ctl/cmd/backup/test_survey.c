@@ -39,7 +39,7 @@ static void only_the_content_counts(void **state)
     const struct archive_head head = {.next_id = 1};
     struct archive_job same = sample_job(2);
     uint64_t digest = digest_of(head, same);
-    same.state = ARCHIVE_READY;
+    same.state = CB_STATE_READY;
     same.counts[ARCHIVE_BURIES]++;
     assert_int_equal(digest_of((struct archive_head){.taken_ns = 5, .next_id = 9}, same), digest);
 
@@ -48,7 +48,7 @@ static void only_the_content_counts(void **state)
     other[1].created_ns++;
     other[2].tube.len--;
     other[3].body.ptr++;
-    other[4].state = ARCHIVE_BURIED;
+    other[4].state = CB_STATE_BURIED;
     for (size_t i = 0; i < sizeof(other) / sizeof(other[0]); i++) {
         assert_int_not_equal(digest_of(head, other[i]), digest);
     }
