@@ -11,13 +11,13 @@ _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
 static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_clear *c = data;
-    if (job->state != WIRE_JOB_RESERVED) {
+    if (job->state != CB_STATE_RESERVED) {
         /* A group is deleted from its end, because deleting its first job hands the next to a
          * worker. */
         struct wire_job_row reversed = *job;
         reversed.place = job->place != 0 ? UINT64_MAX - job->place : 0;
         ctl_batch_add(&c->jobs, &reversed);
-        c->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == WIRE_JOB_READY;
+        c->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == CB_STATE_READY;
         c->retrying += job->condition == CB_CONDITION_RETRYING;
     }
 }
@@ -30,7 +30,7 @@ bool ctl_clear_list(struct ctl_clear *c,
 {
     (void)snprintf(c->tube, sizeof(c->tube), "%s", tube);
     c->state = state;
-    if (state == WIRE_JOB_RESERVED) {
+    if (state == CB_STATE_RESERVED) {
         cb_buf_append_str(
             q->error,
             "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
@@ -122,7 +122,7 @@ static bool delete_by_proxy(struct ctl_clear *c, struct ctl_queue *q)
 static bool delete_by_nodes(struct ctl_clear *c, struct ctl_queue *q)
 {
     const uint32_t unreserved =
-        1U << WIRE_JOB_READY | 1U << WIRE_JOB_DELAYED | 1U << WIRE_JOB_BURIED;
+        1U << CB_STATE_READY | 1U << CB_STATE_DELAYED | 1U << CB_STATE_BURIED;
     const struct cb_command command = {.op = CB_OP_JOB_DELETE,
                                        .tube = cb_span_str(c->tube),
                                        .count = c->state != 0 ? 1U << c->state : unreserved};
