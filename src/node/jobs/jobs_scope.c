@@ -184,13 +184,12 @@ jobs_scope_schedules(const struct jsm *m, struct cb_span ns, uint32_t *n)
     for (uint32_t i = 0; i < total; i++) {
         const struct jsm_schedule_view *s = jsm_read_schedule(m, i);
         if (cb_namespace_contains(ns, s->definition.tube)) {
-            struct cb_span name =
-                ns.len > 0 ? cb_namespace_strip(ns, s->definition.name) : CB_SPAN_NULL;
+            struct cb_span name = cb_namespace_strip(ns, s->definition.name);
             bool is_free = name.len > 0 && !has_schedule(m, ns, name);
             all[(*n)++] = (struct jobs_scope_schedule){is_free ? name : s->definition.name, s};
         }
     }
-    cb_sort(all, ns.len > 0 ? *n : 0, sizeof(*all), compare_names);
+    cb_sort(all, *n, sizeof(*all), compare_names);
     return all;
 }
 
