@@ -270,7 +270,9 @@ def more_problems(e, rig, libraries, faults):
 
 def status_problems(rig, faults, samples):
     puts = (a for a in room.answers(rig.dir / "history") if a.op == "put")
-    found, outages = health.judge(samples, puts, [(f.at_ns, f.undone_ns) for f in faults if isinstance(f, ProxyFault)])
+    # A split cuts a proxy off too, and all producers may have moved to that one.
+    excused = [(f.at_ns, f.undone_ns) for f in faults if isinstance(f, ProxyFault) or f.NAME == "split"]
+    found, outages = health.judge(samples, puts, excused)
     say(f"outages of {health.LIMIT_S} s or more: {outages}; not named by the status: {len(found)}")
     return found
 
