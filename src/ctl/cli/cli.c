@@ -65,7 +65,7 @@ static void add_timeout(struct cli_spec *spec, const char *def)
 
 void cli_spec_init(struct cli_spec *spec, const char *tool, const struct cli_command *c)
 {
-    CB_ASSERT(c->effect != 0 && (c->needs == 0 || c->timeout != NULL));
+    CB_ASSERT(c->effect != 0);
     spec->options = (struct cb_options){.program = spec->program,
                                         .summary = c->description,
                                         .operands = c->operands,

@@ -41,7 +41,7 @@ ROWS = {
     "tail": ("new -n 1", [0], "{tube}"),
     "dashboard": ("", ENDLESS, "http://"),
     "put": ("new body", [0], ""),
-    "work": ("--parallel 0 {tube} -- true", [2], "parallel"),
+    "work": ("to-work -- ../run-once", [0], "{tube}"),
     "delete": ("{job}", [0], "deleted 1"),
     "kick": ("1", [0], "kicked 1"),
     "bury": ("1", [0], "buried 1"),
@@ -146,6 +146,9 @@ class Site:
     def selects(self, way, server, *flags, only=lambda command: True):
         say(way)
         (self.dir / way).mkdir()
+        server.client.use("to-work")
+        server.client.put(server.tube.encode())
+        server.client.use("new")
         server.job = server.client.put(b"to be deleted")
         before = self.traces(but=server)
         for command in filter(only, self.commands):
@@ -153,7 +156,8 @@ class Site:
             _, statuses, text = ROWS[command["name"]]
             what = f"{way}: {command['name']} exited with {status}: {out}{err}"
             check((statuses is ENDLESS or status in statuses) and text.format(**vars(server)) in out + err, what)
-            if needs_cluster(command) and command["effect"] != "reads":
+            waits_for_its_proxy = command["name"] == "work" and "--proxy" in flags
+            if needs_cluster(command) and command["effect"] != "reads" and not waits_for_its_proxy:
                 check(f"Using cluster {server.id} " in err, what)
             equal(self.traces(but=server), before, f"the other servers after {what}")
 
@@ -196,7 +200,8 @@ def with_an_identity(site, prod, trial, local):
     os.environ["COOLBEANS_IDENTITY"] = str(bundle)
     site.selects("environment", prod)
     site.selects("dir flag", trial, "--dir", local.dir)
-    site.refuses("identity and a foreign proxy", "another cluster", "--proxy", trial.proxy)
+    site.refuses("identity and a foreign proxy", "another cluster", "--proxy", trial.proxy,
+                 only=lambda c: c["name"] != "work")
     os.environ["COOLBEANS_IDENTITY"] = ""
     with installed(site.dir / "config/coolbeans/identity.pem", bundle.read_text()):
         site.selects("running dev cluster", trial)
@@ -240,6 +245,8 @@ def every_command_uses_the_selected_cluster(options):
     isolate(options.dir)
     site = Site(options)
     os.mkdir("host")
+    pathlib.Path("run-once").write_text("#!/bin/sh\ncat\nkill $PPID\n")
+    os.chmod("run-once", 0o755)
     site.run("cluster", "new", "prod", "alpha=127.0.0.1:11401")
     site.run("install", "prod/alpha.bundle", "--root", "host")
     rig = Cluster(options, "selection", nodes=0, proxies=0)

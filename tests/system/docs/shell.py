@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 
-from cbtest import ROOT, testing
+from cbtest import ROOT, manual, testing
 from cbtest.testing import until
 
 # For each pattern of a command, the number of output lines to wait for.
@@ -30,7 +30,8 @@ def run(cluster, script, lines=None):
         if re.search(part, script):
             (cluster.dir / "foreground.log").unlink(missing_ok=True)
             cluster.spawn("foreground", "bash", "-c", f"exec {script}", **how)
-            until("its output", 60, lambda n=lines or usual: cluster.log("foreground").count("\n") >= n)
+            until("its output", 60,
+                  lambda n=lines or usual: manual.CLUSTER_LINE.sub("", cluster.log("foreground")).count("\n") >= n)
             return 0, cluster.log("foreground")
     done = subprocess.run(["bash", "-ec", script], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, timeout=60, check=False, **how)

@@ -9,15 +9,16 @@
 #include "common/beanstalk/beanstalk.h"
 #include "ctl/cli/cli.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/work/work_child.h"
 #include "ctl/cmd/work/work_output.h"
 #include "ctl/cmd/work/work_slot.h"
 
 /* Each needs five descriptors at most, and a process has 1,024 by default. */
 #define PARALLEL_MAX 128
+#define RESOLVE_NS (5 * CB_NS_PER_S) /* --timeout is for the command */
 
 struct work_options {
-    const char *address;
     uint64_t parallel, tries, timeout_ns;
 };
 
@@ -72,12 +73,21 @@ static int run_slots(struct work *w, uint64_t n)
     return error;
 }
 
+/* A worker that has only an address waits for that server, so that it can start first. */
+static const char *find_address(struct cli *cli)
+{
+    if (cli->proxy != NULL && cli->nodes == NULL && cli->dir == NULL) {
+        return cli->proxy;
+    }
+    cli->timeout_ns = RESOLVE_NS;
+    const struct ctl_targets *targets = ctl_resolve(cli);
+    return targets != NULL ? targets->proxy : NULL;
+}
+
 static enum cli_exit run(struct cli *cli)
 {
     const struct work_options *o = cli->options;
-    struct work w = {.address = o->address,
-                     .tube = cli->operands[0],
-                     .ns = cli->ns,
+    struct work w = {.tube = cli->operands[0],
                      .argv = cli->operands + 1,
                      .tries = o->tries,
                      .timeout_ns = o->timeout_ns};
@@ -90,6 +100,11 @@ static enum cli_exit run(struct cli *cli)
         cb_buf_append_str(&cli->error, ": it is missing or not executable");
         return CLI_FAILED;
     }
+    w.address = find_address(cli);
+    if (w.address == NULL) {
+        return CLI_FAILED;
+    }
+    w.ns = cli->ns;
     w.stop_fd = stop_fd = eventfd(0, EFD_CLOEXEC);
     int error = stop_fd < 0 ? errno : work_children_init();
     error = error != 0 ? error : run_slots(&w, o->parallel);
@@ -100,8 +115,6 @@ static enum cli_exit run(struct cli *cli)
 }
 
 static const struct cb_option flags[] = {
-    {CLI_OPTION(work_options, address, "proxy", ADDRESS, "ADDR"), .def = "127.0.0.1:11300",
-     .help = "the address of a proxy, a namespace's listener or a beanstalkd"},
     {CLI_OPTION(work_options, parallel, "parallel", NUMBER, "N"), .def = "1", .min = 1,
      .max = PARALLEL_MAX, .help = "run up to N jobs at once"},
     {CLI_OPTION(work_options, tries, "tries", NUMBER, "N"), .def = "3", .max = UINT32_MAX,
@@ -121,11 +134,13 @@ const struct cli_command cmd_work = {
         "COOLBEANS_JOB_ID, COOLBEANS_JOB_TUBE and COOLBEANS_JOB_ATTEMPT in the "
         "environment. Exit status 0 deletes the job. Otherwise the end of standard error "
         "becomes its error text, and it is released or buried. A job stays reserved while "
-        "its command runs. SIGTERM lets the running jobs finish, and a second one kills them.",
+        "its command runs. SIGTERM lets the running jobs finish, and a second one kills them. "
+        "With --proxy, it waits for that proxy, namespace's listener or beanstalkd to start.",
     .examples = "coolbeans work reports --parallel 4 -- ./make-report\n"
                 "coolbeans work nightly --timeout 2h --tries 1 -- ./clean-up --old",
     .effect = CLI_CHANGES,
     .scope = CLI_SCOPED,
+    .needs = CLI_PROXY | CLI_ANY_SERVER,
     CLI_OPTIONS(work_options, flags),
     .run = run,
 };
