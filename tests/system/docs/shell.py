@@ -8,7 +8,7 @@ from cbtest import ROOT, manual, testing
 from cbtest.testing import until
 
 # For each pattern of a command, the number of output lines to wait for.
-RUN_UNTIL_STOPPED = {r" work$|^coolbeans work ": 1, "coolbeans dashboard": 3}
+RUN_UNTIL_STOPPED = {r" work$|^coolbeans work ": 1, "coolbeans dashboard": 2}
 
 
 def isolate():
