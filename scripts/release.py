@@ -108,7 +108,7 @@ class Checks:
         with self.file(check, "log").open("a") as log:
             print("$", *command, file=log, flush=True)
             with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                  start_new_session=True) as process:
+                                  process_group=0) as process:
                 try:
                     return process.wait()
                 except KeyboardInterrupt:
