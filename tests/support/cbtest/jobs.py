@@ -68,12 +68,14 @@ def read_jobs(client, ids):
     return jobs
 
 
-def same_jobs(got, wanted, fields):
+def same_jobs(got, wanted, fields, elapsed_s=300):
+    """At most `elapsed_s` lie between the two readings."""
     equal(got.keys() ^ wanted.keys(), set(), "ids that only one side has")
     for job, was in wanted.items():
         equal([got[job][f] for f in fields], [was[f] for f in fields], f"{fields} of job {job}")
         if was["state"] == "delayed":
-            check(-2 <= int(was["time-left"]) - int(got[job]["time-left"]) < 300, f"job {job} is due at another time")
+            passed_s = int(was["time-left"]) - int(got[job]["time-left"])
+            check(-2 <= passed_s < elapsed_s, f"job {job} is due at another time")
         else:
             equal(got[job]["delay"], was["delay"], f"delay of job {job}")
 

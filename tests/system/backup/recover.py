@@ -121,7 +121,7 @@ def repeating_or_killing_it_loses_nothing(options):
     with Cluster(options, "repeat") as c:
         with c.client() as client:
             ids = populate(client, 200, options.seed)
-            jobs = read_jobs(client, ids)
+            began, jobs = time.monotonic(), read_jobs(client, ids)
             c.tool("backup", "backup", c.via_nodes)
             c.wait_caught_up()
             c.kill(*c.process)
@@ -131,7 +131,7 @@ def repeating_or_killing_it_loses_nothing(options):
         def has_all_jobs():
             c.start("n1", "p1")
             with c.client() as client:
-                same_jobs(read_jobs(client, ids), jobs, EVERYTHING)
+                same_jobs(read_jobs(client, ids), jobs, EVERYTHING, time.monotonic() - began + 5)
                 equal(client.put(b"new") > ids[-1], True, "the next id is new")
             c.kill("n1", "p1")
 
