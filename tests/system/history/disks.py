@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """No client notices a history whose disk is full or hangs, and it yields its space to jobs. Needs root."""
 
+import json
 import subprocess
 import time
 
@@ -8,7 +9,7 @@ from cbtest import generator, testing
 from cbtest.cluster import Cluster
 from cbtest.small_disks import Disk
 from cbtest.testing import check, equal, say, until
-from history import ids, keep, run_job
+from history import keep, run_job
 
 MIB = 1 << 20
 
@@ -36,7 +37,13 @@ def it_hangs_or_fills(options):
         finally:
             subprocess.run(["fsfreeze", "--unfreeze", disk.base], check=True)
         with c.client() as client:
-            until("new records", 30, lambda: [run_job(client, b"x")] == ids(c, "default", "-n", 1), every=0.5)
+            def is_recorded():
+                """The waiting records can fill the disk once more, and a query fails while the history restarts."""
+                job = run_job(client, b"x")
+                done = c.tool("jobs", "--finished", "-n", 1, "--json", c.via_nodes, code=(0, 1))
+                return done.returncode == 0 and [record["id"] for record in json.loads(done.stdout)["jobs"]] == [job]
+
+            until("new records", 30, is_recorded, every=0.5)
         c.stop_all()
 
 
