@@ -42,6 +42,7 @@ class Release(unittest.TestCase):
         self.assertRaises(SystemExit, self.release, "c/*")
 
     def test_a_test_that_ctest_skips_has_not_passed(self):
+        # The sample skips on purpose, because ctest then exits with 0.
         (self.dir / "CTestTestfile.cmake").write_text(
             'add_test(t sh -c "exit 77")\nset_tests_properties(t PROPERTIES SKIP_RETURN_CODE 77)\n')
         self.known.append(release.Check("long/t", ["ctest", "--test-dir", str(self.dir)]))
@@ -49,6 +50,7 @@ class Release(unittest.TestCase):
         self.assertEqual(release.Checks(self.dir / "checks", "").result(self.known[0]).outcome, release.SKIPPED)
 
     def test_a_second_run_takes_other_checks_and_an_interrupted_check_is_repeated(self):
+        # The sleep keeps the check running until the test interrupts it; nothing waits for its end.
         self.add("a/slow", "test -e quick || { echo $$ >pid.new; mv pid.new pid; exec sleep 60; }")
         self.add("b/passes", "")
         first = multiprocessing.get_context("fork").Process(target=self.release)
