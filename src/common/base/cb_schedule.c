@@ -4,6 +4,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_sha256.h"
+#include "common/base/cb_sort.h"
 #include "common/base/cb_tube_name.h"
 
 #define PLACEHOLDER_LEN 8
@@ -123,6 +124,30 @@ int cb_schedule_compare_names(struct cb_span a, struct cb_span b)
 {
     int order = a.len > 0 && b.len > 0 ? memcmp(a.ptr, b.ptr, cb_min(a.len, b.len)) : 0;
     return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return cb_schedule_compare_names(((const struct cb_schedule *)a)->name,
+                                     ((const struct cb_schedule *)b)->name);
+}
+
+struct cb_span cb_schedule_put_sorted(struct cb_buf *out, struct cb_span unsorted)
+{
+    struct cb_buf rows = CB_BUF_NULL;
+    struct cb_span repeated = CB_SPAN_NULL;
+    size_t n = 0;
+    for (struct cb_schedule s; cb_schedule_take(&unsorted, &s).len > 0; n++) {
+        cb_buf_append(&rows, &s, sizeof(s));
+    }
+    cb_sort(rows.base, n, sizeof(struct cb_schedule), by_name);
+    const struct cb_schedule *all = (const void *)rows.base;
+    for (size_t i = 0; i < n; i++) {
+        cb_schedule_put(out, &all[i]);
+        repeated = i > 0 && cb_span_eq(all[i - 1].name, all[i].name) ? all[i].name : repeated;
+    }
+    cb_buf_fini(&rows);
+    return repeated;
 }
 
 bool cb_schedule_has_same_times(const struct cb_schedule *a, const struct cb_schedule *b)

@@ -35,6 +35,9 @@ struct cb_schedule {
 
 /* A list is the encodings of schedules in the order of their names, each name at most once. */
 void cb_schedule_put(struct cb_buf *out, const struct cb_schedule *s);
+/* Appends encoded schedules in the order of their names, as a list needs them. Returns a name that
+ * occurs twice, which borrows from `unsorted`, or an empty span. */
+struct cb_span cb_schedule_put_sorted(struct cb_buf *out, struct cb_span unsorted);
 /* Takes the first schedule off a list, and returns its bytes. Returns an empty span at the end, or
  * before bytes that cannot be decoded. */
 struct cb_span cb_schedule_take(struct cb_span *list, struct cb_schedule *out);

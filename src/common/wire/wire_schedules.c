@@ -1,7 +1,5 @@
 #include "common/wire/wire_schedules.h"
 
-#include "common/base/cb_schedule.h"
-#include "common/base/cb_sort.h"
 #include "common/wire/wire_array.h"
 #include "common/wire/wire_jobs.h"
 #include "common/wire/wire_table.h"
@@ -67,28 +65,4 @@ void wire_schedule_page_fini(struct wire_schedule_page *m)
     cb_free(m->last_jobs);
     wire_decode_arena_destroy(m->arena);
     *m = (struct wire_schedule_page){0};
-}
-
-static int by_name(const void *a, const void *b)
-{
-    return cb_schedule_compare_names(((const struct cb_schedule *)a)->name,
-                                     ((const struct cb_schedule *)b)->name);
-}
-
-struct cb_span wire_schedules_put_sorted(struct cb_buf *out, struct cb_span unsorted)
-{
-    struct cb_buf rows = CB_BUF_NULL;
-    struct cb_span repeated = CB_SPAN_NULL;
-    size_t n = 0;
-    for (struct cb_schedule s; cb_schedule_take(&unsorted, &s).len > 0; n++) {
-        cb_buf_append(&rows, &s, sizeof(s));
-    }
-    cb_sort(rows.base, n, sizeof(struct cb_schedule), by_name);
-    const struct cb_schedule *all = (const void *)rows.base;
-    for (size_t i = 0; i < n; i++) {
-        cb_schedule_put(out, &all[i]);
-        repeated = i > 0 && cb_span_eq(all[i - 1].name, all[i].name) ? all[i].name : repeated;
-    }
-    cb_buf_fini(&rows);
-    return repeated;
 }

@@ -43,8 +43,4 @@ CB_MUST_USE enum wire_error wire_schedule_page_decode(struct wire_schedule_page 
                                                       struct cb_span bytes);
 void wire_schedule_page_fini(struct wire_schedule_page *m);
 
-/* Appends encoded schedules in the order of their names, as a list needs them. Returns a name that
- * occurs twice, which borrows from `unsorted`, or an empty span. */
-struct cb_span wire_schedules_put_sorted(struct cb_buf *out, struct cb_span unsorted);
-
 #endif

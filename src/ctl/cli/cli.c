@@ -7,6 +7,7 @@
 #include "common/sys/cb_log.h"
 #include "ctl/cli/ctl_text.h"
 
+#define TIMEOUT_NS (5 * CB_NS_PER_S) /* for a command that has no option for it */
 #define TIMEOUT_MAX_NS (CB_NS_PER_S * 3600 * 24)
 
 /* The parser fills one struct, so a command's own options are stored behind the shared ones. */
@@ -217,7 +218,8 @@ int cli_run(const char *tool, const struct cli_command *c, int argc, char **argv
     struct cli_spec spec;
     cli_spec_init(&spec, tool, c);
     struct invocation *in = cb_calloc(1, sizeof(*in) + c->options_size);
-    in->cli = (struct cli){.command = c, .program = spec.program, .options = in->options};
+    in->cli = (struct cli){
+        .command = c, .program = spec.program, .options = in->options, .timeout_ns = TIMEOUT_NS};
     enum cli_exit status = parse_and_run(&in->cli, tool, &spec.options, argc, argv);
     cli_print_error(&in->cli);
     cli_fini(&in->cli);

@@ -62,7 +62,7 @@ struct cli_command {
     enum cli_effect effect;
     enum cli_scope scope;
     unsigned needs;      /* bits of enum cli_needs */
-    const char *timeout; /* the default of --timeout; without one, set cli.timeout_ns */
+    const char *timeout; /* the default of --timeout; NULL: it has no such option */
     bool has_json, has_yes;
     bool reads_environment;          /* COOLBEANS_NAME sets --name; only without operands */
     const struct cb_option *options; /* set these three with CLI_OPTIONS */

@@ -274,9 +274,13 @@ bool ctl_text_check_tube(const char *text, struct cb_buf *error)
 
 bool ctl_text_check_namespace(const char *text, struct cb_buf *error)
 {
-    return cb_namespace_is_valid(cb_span_str(text)) ||
-           is_not(text, "a namespace's name: like a tube's, but without / and of at most 63 bytes",
-                  error);
+    if (cb_namespace_is_valid(cb_span_str(text))) {
+        return true;
+    }
+    is_not(text, "a namespace's name", error);
+    cb_buf_printf(error, ": like a tube's, but without / and of at most %d bytes",
+                  CB_NAMESPACE_NAME_MAX);
+    return false;
 }
 
 /* ---- suggested commands ---- */

@@ -87,19 +87,16 @@ static bool is_loaded(struct ctl_leader *l, const struct cb_reply *reply)
 
 static struct cb_command command_of(const struct archive_job *job, uint64_t now_ns)
 {
-    bool is_delayed = job->state == CB_STATE_DELAYED;
     return (struct cb_command){
         .op = CB_OP_LOAD_JOB,
         .id = job->id,
-        .state = job->state == CB_STATE_BURIED ? CB_STATE_BURIED
-                 : is_delayed                  ? CB_STATE_DELAYED
-                                               : CB_STATE_READY,
+        .state = job->state == CB_STATE_RESERVED ? CB_STATE_READY : job->state,
         .tube = job->tube,
         .pri = job->pri,
         .delay = job->delay_s,
         .ttr = job->ttr_s,
         .age_ns = cb_excess(now_ns, job->created_ns),
-        .left_ns = is_delayed ? cb_excess(job->due_ns, now_ns) : 0,
+        .left_ns = job->state == CB_STATE_DELAYED ? cb_excess(job->due_ns, now_ns) : 0,
         .reserves = job->counts[ARCHIVE_RESERVES],
         .timeouts = job->counts[ARCHIVE_TIMEOUTS],
         .releases = job->counts[ARCHIVE_RELEASES],

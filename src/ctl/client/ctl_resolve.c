@@ -437,7 +437,7 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
 {
     const struct cli_command *c = cli->command;
     struct resolver *r = cli_own(cli, sizeof(*r), resolver_fini);
-    CB_ASSERT(c->needs != 0 && cli->timeout_ns > 0);
+    CB_ASSERT(c->needs != 0);
     r->cli = cli;
     r->targets.timeout_ns = cli->timeout_ns;
     r->targets.ns = c->scope == CLI_SCOPED ? cli->ns : NULL;

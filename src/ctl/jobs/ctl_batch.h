@@ -26,7 +26,7 @@ struct ctl_batch {
 void ctl_batch_add(struct ctl_batch *b, const struct wire_job_row *job);
 /* Lists the tube's jobs that have the state, unless it is 0, and match the filter. `choose` adds
  * those that it wants. They are sorted by their `place`, because a waiting worker gets the first
- * job of a group that becomes ready. If the listing stops at `q->grep_until_ns`, repeat the call
+ * job of a group that becomes ready. If the listing stops at `q->list_until_ns`, repeat the call
  * until `from` is 0. */
 CB_MUST_USE bool ctl_batch_list(struct ctl_batch *b,
                                 struct ctl_queue *q,

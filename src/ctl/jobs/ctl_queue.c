@@ -277,7 +277,7 @@ static bool visit_page(struct ctl_queue *q,
 
 static bool has_time(const struct ctl_queue *q)
 {
-    return q->grep_until_ns == 0 || cb_clock_monotonic_ns(cb_clock_system()) < q->grep_until_ns;
+    return q->list_until_ns == 0 || cb_clock_monotonic_ns(cb_clock_system()) < q->list_until_ns;
 }
 
 bool ctl_queue_grep(struct ctl_queue *q,

@@ -39,7 +39,7 @@ struct ctl_queue {
     uint64_t
         unsearched;   /* failed jobs that a search has passed over, whose error text may be lost */
     uint64_t cluster; /* nodes of another cluster refuse requests that carry this id */
-    uint64_t grep_until_ns; /* a listing stops early at this monotonic time; 0: never */
+    uint64_t list_until_ns; /* a listing stops early at this monotonic time; 0: never */
     struct cb_buf *error;
 };
 

@@ -2,8 +2,8 @@
 
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
+#include "common/base/cb_schedule.h"
 #include "common/base/cb_sort.h"
-#include "common/wire/wire_schedules.h"
 #include "node/jsm/jsm_namespace.h"
 
 #define FORBIDDEN "this concerns the whole cluster, and cannot be done in a namespace"
@@ -214,7 +214,7 @@ static bool find_stored_name(struct jobs_scope_call *call,
 /* Stored names have another order than those inside. */
 static bool put_sorted(struct jobs_scope_call *call, struct cb_span list)
 {
-    (void)wire_schedules_put_sorted(&call->body, list);
+    (void)cb_schedule_put_sorted(&call->body, list);
     if (cb_buf_len(&call->body) > CB_JOB_SIZE_MAX) {
         return fail(call, "the change of schedules is too large");
     }

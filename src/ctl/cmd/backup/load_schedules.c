@@ -117,7 +117,7 @@ static bool add_missing(void *data, const struct ctl_schedules *before, struct c
         }
     }
     /* The backup may also have a schedule with a name that was chosen here. */
-    struct cb_span repeated = wire_schedules_put_sorted(changes, cb_buf_span(&missing));
+    struct cb_span repeated = cb_schedule_put_sorted(changes, cb_buf_span(&missing));
     ok = ok && (repeated.len == 0 || refuse_name(m->r, name_inside(m->r->ns, repeated)));
     cb_buf_fini(&missing);
     return ok;

@@ -263,9 +263,9 @@ run_route(struct ctl_queue *q, const struct route *route, const struct dashboard
     bool is_connected =
         !route->needs_proxy || q->targets->uses_nodes || ctl_proxy_connect(&q->proxy, q->targets);
     bool may_stop = a->allows_partial && !is_action(route);
-    q->grep_until_ns = may_stop ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
+    q->list_until_ns = may_stop ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
     json_t *answer = is_connected ? route->answer(q, a) : NULL;
-    q->grep_until_ns = 0;
+    q->list_until_ns = 0;
     /* An open connection would keep the tube that it uses alive, and not outlast its proxy. */
     beanstalk_close(&q->proxy);
     return answer;

@@ -208,7 +208,7 @@ json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args 
     struct ctl_history_listing l = {.query.from = a->from,
                                     .filter = &filter,
                                     .limit = JOBS_SHOWN,
-                                    .until_ns = q->grep_until_ns};
+                                    .until_ns = q->list_until_ns};
     json_t *jobs = json_array();
     (void)snprintf(l.query.tube, sizeof(l.query.tube), "%s", a->tube);
     json_t *answer =

@@ -16,7 +16,6 @@
 
 /* Each needs five descriptors at most, and a process has 1,024 by default. */
 #define PARALLEL_MAX 128
-#define RESOLVE_NS (5 * CB_NS_PER_S) /* --timeout is for the command */
 
 struct work_options {
     uint64_t parallel, tries, timeout_ns;
@@ -79,7 +78,6 @@ static const char *find_address(struct cli *cli)
     if (cli->proxy != NULL && cli->nodes == NULL && cli->dir == NULL) {
         return cli->proxy;
     }
-    cli->timeout_ns = RESOLVE_NS;
     const struct ctl_targets *targets = ctl_resolve(cli);
     return targets != NULL ? targets->proxy : NULL;
 }
