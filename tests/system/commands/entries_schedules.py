@@ -51,13 +51,13 @@ class Remove(ChangesSchedules):
 
 
 class Run(ChangesSchedules):
-    """A run that succeeds puts one job, and any other at most one."""
+    """A run that succeeds puts one job, and a refused one none. A killed run can still win against the next one."""
 
     command, repeated = "schedule run", (0, 1)
 
     def verify(self, results):
         jobs, codes = len(take_all(self.c, self.name)["ready"]), [result.code for result in results]
-        check(1 <= codes.count(0) <= jobs <= len(codes) - codes.count(1), f"{jobs} jobs after {codes}")
+        check(max(1, codes.count(0)) <= jobs <= len(codes) - codes.count(1), f"{jobs} jobs after {codes}")
 
 
 class Apply(ChangesSchedules):
