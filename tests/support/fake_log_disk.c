@@ -439,8 +439,12 @@ bool fake_log_disk_rot(struct fake_log_disk *d, uint64_t seq)
         for (size_t at = 0; at + LOG_BLOCK <= all.len; at += LOG_BLOCK) {
             if (fake_log_record_read(cb_span(all.ptr + at, all.len - at), &r, &size) &&
                 r.seq == seq) {
+                /* Only the checksum shows damage behind the head. */
+                uint64_t reach = cb_rng_chance(&d->rng, 1, 2)
+                                     ? cb_load_le(all.ptr + at + SIZE_AT, 4)
+                                     : LOG_RECORD_HEAD;
                 d->rotten = f;
-                d->rotten_at = f->data.start + at + cb_rng_below(&d->rng, LOG_RECORD_HEAD);
+                d->rotten_at = f->data.start + at + cb_rng_below(&d->rng, reach);
                 d->was = f->data.base[d->rotten_at];
                 f->data.base[d->rotten_at] ^= (uint8_t)(1u << cb_rng_below(&d->rng, 8));
                 return true;
