@@ -152,7 +152,7 @@ static bool retire_recent(struct model *m)
     while (i < m->n_recent && m->recent[i].is_retained) {
         i++;
     }
-    if (i == m->n_recent || (m->now < m->recent[i].put.at + 60 * CB_NS_PER_S &&
+    if (i == m->n_recent || (m->now < m->recent[i].put.at + 600 * CB_NS_PER_S &&
                              !model_exceeds(m, JSM_LIMIT_REMEMBERED,
                                             cb_max(m->n_resends + m->n_recent, 4 * m->n_recent)))) {
         return false;

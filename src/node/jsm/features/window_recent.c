@@ -6,9 +6,9 @@
  * need, and records how far it has forgotten the rest. */
 #include "node/jsm/features/window.h"
 
-/* Limits how late a put can be recognized. A proxy that stays silent for longer than its session
- * timeout, 30 s by default, loses its puts anyway. */
-#define KEEP_NS (60 * CB_NS_PER_S)
+/* Limits how late a put can be recognized. It must outlast a series of short outages, because a
+ * proxy cannot tell in which of them a client wrote its put. */
+#define KEEP_NS (600 * CB_NS_PER_S)
 /* The table gets one part of the limit of remembered puts. Any burst fills it, when its memory is
  * needed for jobs. */
 #define LIMIT_PARTS 4

@@ -2,7 +2,7 @@
  * swallow a separate one. The machine is reloaded from its records after every line. */
 #include "unit/node/jsm/policy_rig.h"
 
-#define RESEND KEY(RESEND_WINDOW) = N(100)
+#define RESEND KEY(RESEND_WINDOW) = N(1000)
 #define UPDATED KEY(UNIQUE) = TEXT("0"), KEY(ON_DUPLICATE) = N(1)
 /* The producer has resent `a` through p2, and then its original arrives through p1. */
 #define RESENT_FIRST "d1> tracked 0 0 5 a; d1> received; +3; c1> late 5 0 0 5 a => INSERTED 1\n"
@@ -144,7 +144,7 @@ static void it_never_replaces_a_newer_body(void **state)
 
 static void recent_puts_are_forgotten(void **state)
 {
-    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> close; +59");
+    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> close; +599");
     assert_int_equal(jsm_read_memory(jsm_script_machine(*state)).remembered.count, 1);
     jsm_script_run(*state, "+1");
     assert_int_equal(jsm_read_memory(jsm_script_machine(*state)).remembered.count, 0);
@@ -154,27 +154,35 @@ static void recent_puts_are_forgotten(void **state)
 
 static void a_late_put_absorbs_none_if_its_resend_may_be_forgotten(void **state)
 {
-    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> received; +61\n"
-                           "c1> late 70 0 0 5 a => INSERTED 2; c1> doubt; c1> close\n"
+    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> received; +601\n"
+                           "c1> late 610 0 0 5 a => INSERTED 2; c1> doubt; c1> close\n"
                            "d1> tracked 0 0 5 a => INSERTED 3");
 }
 
 static void it_still_absorbs_its_resend_if_only_earlier_puts_are_forgotten(void **state)
 {
-    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> received; +61\n"
+    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> received; +601\n"
                            "c1> late 5 0 0 5 a => INSERTED 2; c1> doubt; c1> close\n"
+                           "d1> tracked 0 0 5 a => INSERTED 2");
+}
+
+/* A proxy reports a series of short outages as one long one. */
+static void minutes_of_outages_do_not_hide_a_resend(void **state)
+{
+    jsm_script_run(*state, "d1> tracked 0 0 5 b; d1> received; +300\n"
+                           "c1> late 310 0 0 5 a => INSERTED 2; c1> doubt; c1> close\n"
                            "d1> tracked 0 0 5 a => INSERTED 2");
 }
 
 static void the_resend_of_an_open_put_is_retained(void **state)
 {
-    jsm_script_run(*state, "c1> tracked 0 0 5 a; d1> tracked 0 0 5 a; d1> received; +61\n"
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; d1> tracked 0 0 5 a; d1> received; +601\n"
                            "c1> doubt; c1> close; d1> tracked 0 0 5 a => INSERTED 3");
 }
 
 static void it_goes_with_the_last_equal_open_put(void **state)
 {
-    jsm_script_run(*state, "c1> tracked 0 0 5 a; c2> tracked 0 0 5 a; +61; c1> received");
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; c2> tracked 0 0 5 a; +601; c1> received");
     assert_int_equal(jsm_read_memory(jsm_script_machine(*state)).remembered.count, 2);
     jsm_script_run(*state, "c2> received");
     assert_int_equal(jsm_read_memory(jsm_script_machine(*state)).remembered.count, 0);
@@ -205,6 +213,7 @@ int main(void)
         TEST(recent_puts_are_forgotten),
         TEST(a_late_put_absorbs_none_if_its_resend_may_be_forgotten),
         TEST(it_still_absorbs_its_resend_if_only_earlier_puts_are_forgotten),
+        TEST(minutes_of_outages_do_not_hide_a_resend),
         TEST(the_resend_of_an_open_put_is_retained),
         TEST(it_goes_with_the_last_equal_open_put),
     };
