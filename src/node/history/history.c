@@ -1,5 +1,6 @@
 #include "node/history/history.h"
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -364,6 +365,7 @@ history_create(uv_loop_t *loop, struct rpc_server *server, const struct history_
         cb_die("cannot start the history's thread: %s: raise the limit on threads or memory",
                uv_strerror(rv));
     }
+    CB_ASSERT(pthread_detach(h->thread) == 0); /* a stop must not wait for a disk that hangs */
     const struct rpc_method method = {
         .path = WIRE_JOBS_LIST_HISTORY, .kind = RPC_UNARY, .ctx = h, .on_call = on_call};
     rpc_server_add(server, &method, 1);
