@@ -110,8 +110,9 @@ static struct zone_period by_rule(const struct zone *z, int64_t utc_s)
 {
     struct zone_period period = {z->standard_s, INT64_MAX};
     int this_year = cb_date_from_day(cb_date_day_of(utc_s)).year;
-    /* The next change decides. With summer time all year, an end comes before an equal start. */
-    for (int year = this_year - 1; year <= this_year + 1 && z->summer_s != z->standard_s; year++) {
+    /* The next change decides. With summer time all year, an end comes before an equal start. In
+     * UTC, both changes of the next year can be over before that year begins. */
+    for (int year = this_year - 1; year <= this_year + 2 && z->summer_s != z->standard_s; year++) {
         for (int is_end = 0; is_end <= 1; is_end++) {
             const struct zone_change *c = is_end ? &z->end : &z->start;
             int32_t before_s = is_end ? z->summer_s : z->standard_s;

@@ -182,6 +182,16 @@ static void the_shortest_interval_is_found(void **state)
     }
 }
 
+/* East of Greenwich, both changes of the next year fall into the last hours of this one. */
+static void a_rule_has_a_next_change_also_at_the_end_of_a_year(CB_UNUSED void **state)
+{
+    struct zone zone;
+    int64_t new_year_s = cb_date_to_day((struct cb_date){2028, 1, 1}) * CB_DAY_S;
+    assert_true(zone_parse_rule(&zone, cb_span_str("AAA-4BBB,0,0")));
+    assert_int_equal(zone_at(&zone, new_year_s - 1).offset_s, 5 * CB_HOUR_S);
+    assert_int_equal(zone_at(&zone, new_year_s - 1).until_s, zone_at(&zone, new_year_s).until_s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +203,7 @@ int main(void)
         cmocka_unit_test(a_minute_with_a_star_keeps_its_intervals),
         cmocka_unit_test(other_zone_data_do_not_repeat_a_run),
         cmocka_unit_test(the_latest_run_is_found_beyond_the_limit_of_the_count),
+        cmocka_unit_test(a_rule_has_a_next_change_also_at_the_end_of_a_year),
         cmocka_unit_test(only_zone_names_are_read),
         cmocka_unit_test(the_shortest_interval_is_found),
     };
