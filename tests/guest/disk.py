@@ -16,6 +16,8 @@ import time
 from cbtest.testing import check
 
 SECTOR = 512
+# ext4's superblock has one checksum for two sectors. The kernel does not mount a torn one, so no program gets to run.
+WITHIN_SUPERBLOCK = 1536
 FLUSH_S = 0.005  # a reply that does not wait for its flush has this long to reach its client
 # The numbers of the NBD protocol.
 REQUEST, REPLY, REPLY_MAGIC = struct.Struct(">IHHQQI"), struct.Struct(">IIQ"), 0x67446698
@@ -41,11 +43,16 @@ def apply(path, writes):
             os.pwrite(image.fileno(), data, offset)
 
 
+def sectors(offset, data):
+    starts = [at for at in range(0, len(data), SECTOR) if at == 0 or offset + at != WITHIN_SUPERBLOCK]
+    return [(offset + at, data[at:end]) for at, end in zip(starts, [*starts[1:], len(data)])]
+
+
 def survivors(writes, rng):
     """Returns what is left of unflushed writes after a power cut."""
     share = rng.choice((0, 0.2, 0.5, 0.9))
     if rng.random() < 0.5:
-        writes = ((offset + at, data[at:at + SECTOR]) for offset, data in writes for at in range(0, len(data), SECTOR))
+        writes = (sector for write in writes for sector in sectors(*write))
     return [write for write in writes if rng.random() < share]
 
 
