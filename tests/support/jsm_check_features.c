@@ -247,7 +247,9 @@ static void check_share(struct check *c, const struct jsm_namespace *ns)
         if (jsm_namespace_of(t) == ns) {
             n.conns += t->n_using;
             n.watches += t->n_watching;
-            n.tubes_by_use[t->use]++;
+            if (t->use != JSM_USE_NONE) { /* records can describe a tube that nothing keeps */
+                n.tubes_by_use[t->use]++;
+            }
         }
     }
     CB_LIST_FOREACH(it, &c->m->windows->all)
