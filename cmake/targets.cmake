@@ -29,7 +29,7 @@ function(cb_test name)
   if(NOT A_TIMEOUT)
     set(A_TIMEOUT 120)
   endif()
-  if(CB_SANITIZE MATCHES thread) # it makes computation at least five times slower
+  if(CB_SANITIZE MATCHES thread) # its manual says to expect 5 to 15 times the run time
     math(EXPR A_TIMEOUT "5 * ${A_TIMEOUT}")
   endif()
   add_executable(${name} ${A_SOURCES})

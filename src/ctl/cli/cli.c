@@ -7,7 +7,7 @@
 #include "common/sys/cb_log.h"
 #include "ctl/cli/ctl_text.h"
 
-#define TIMEOUT_NS (5 * CB_NS_PER_S) /* for a command that has no option for it */
+#define TIMEOUT_NS (5 * CB_NS_PER_S) /* for a command whose --timeout means something else */
 #define TIMEOUT_MAX_NS (CB_NS_PER_S * 3600 * 24)
 
 /* The parser fills one struct, so a command's own options are stored behind the shared ones. */
@@ -64,9 +64,20 @@ static void add_timeout(struct cli_spec *spec, const char *def)
     add(spec, option);
 }
 
+static bool has_option(const struct cli_command *c, const char *name)
+{
+    for (size_t i = 0; i < c->n_options; i++) {
+        if (strcmp(c->options[i].long_name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void cli_spec_init(struct cli_spec *spec, const char *tool, const struct cli_command *c)
 {
     CB_ASSERT(c->effect != 0);
+    CB_ASSERT(c->needs == 0 || c->timeout != NULL || has_option(c, "timeout"));
     spec->options = (struct cb_options){.program = spec->program,
                                         .summary = c->description,
                                         .operands = c->operands,
