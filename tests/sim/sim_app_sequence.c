@@ -106,8 +106,8 @@ static void on_reserved(struct app *a, const struct app_reply *r)
         a->run->has_closed = true;
         app_close(a);
     }
-    /* Only a long run outlasts the crash of its proxy, and the account's next job. */
-    bool is_slow = a->tube->use == SEEN_LEDGER && sim_has(s, SIM_FAULT_PROXY);
+    /* Only a long run outlasts the crash of its proxy, and only short ones can overtake it. */
+    bool is_slow = a->tube->use == SEEN_LEDGER && sim_has(s, SIM_FAULT_PROXY) && sim_one_in(s, 3);
     uint64_t max_ns = sim_one_in(s, 60)  ? 2 * ttr_ns
                       : is_slow          ? ttr_ns / 4 * 3
                       : sim_one_in(s, 6) ? ttr_ns / 2

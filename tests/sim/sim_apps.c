@@ -97,6 +97,10 @@ static void draw_careful_tube(struct sim *s, struct seen_tube *t)
     snprintf(t->name, sizeof t->name, "careful");
     snprintf(t->failed_name, sizeof t->failed_name, "careful-failed");
     t->ttr_s = sim_one_in(s, 2) ? 2 : 6;
+    /* So that a run can outlast the session of a crashed proxy. */
+    if (t->use == SEEN_LEDGER && sim_has(s, SIM_FAULT_PROXY) && sim_one_in(s, 2)) {
+        t->ttr_s += (uint32_t)(2 * s->options.session_timeout_ns / CB_NS_PER_S);
+    }
     set(t, CB_POLICY_RESEND_WINDOW, 300);
     set(t, CB_POLICY_KEEP, sim_one_in(s, 2) ? 60 : 0);
     if (sim_one_in(s, 2)) {
