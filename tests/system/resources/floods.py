@@ -49,6 +49,13 @@ def remember_puts(c, count):
             delete_many(client, ids)
 
 
+def make_room(c, client, ids):
+    """A delete frees 180 bytes. Puts resume 6 MiB below the limit, and the last one can have added a table of 8 MiB."""
+    delete_many(client, ids[-90_000:])
+    del ids[-90_000:]
+    until("room", 30, lambda: not c.status(c.leader())["problem"])
+
+
 def fetch_state(c, client, ids):
     """Replaces jobs while a follower is down, so that it must load a full state over its own."""
     follower = c.followers()[0]
@@ -90,9 +97,7 @@ def state_transfer(options):
     with small_cluster(options, "transfer") as c:
         client = c.client()
         ids = put_many(client, 10 ** 9, 100)
-        delete_many(client, ids[-40_000:])
-        del ids[-40_000:]
-        until("room", 30, lambda: not c.status(c.leader())["problem"])
+        make_room(c, client, ids)
         fetch_state(c, client, ids)
         say(f"a member has fetched {len(ids)} jobs")
         equal(int(client.stats()["current-jobs-ready"]), len(ids), "jobs")
@@ -222,10 +227,7 @@ def everything(options):
         say(f"refused after {watch_until_refused(watcher, b'w')} watches")
         ids = put_many(client, 10 ** 9, 100)
         say(f"refused after {len(ids)} jobs")
-        # A delete frees 180 bytes. Puts resume 6 MiB below the limit, and the last one can have added a table of 8 MiB.
-        delete_many(client, ids[-90_000:])
-        del ids[-90_000:]
-        until("room", 30, lambda: not c.status(c.leader())["problem"])
+        make_room(c, client, ids)
         fetch_state(c, client, ids)
         delete_many(client, ids)
         serves_a_new_worker(c)
