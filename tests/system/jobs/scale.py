@@ -187,5 +187,5 @@ if __name__ == "__main__":
     parser = testing.parser(__doc__)
     parser.add_argument("--jobs", type=int, default=1_000_000)
     parser.add_argument("--tubes", type=int, default=10_000)
-    parser.add_argument("--rounds", type=int, default=10, help="of six seconds each")
+    parser.add_argument("--rounds", type=int, default=30, help="of six seconds each")
     testing.main([looking, sharing, grouping, clearing], testing.parse(parser))
