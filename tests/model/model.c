@@ -213,7 +213,7 @@ static void happen(struct model *m, struct event e)
         j->timeouts++;
         m->job_timeouts++;
         model_namespace_count(m, j->tube, 0, 1);
-        model_note_timeout(m, j);
+        model_note_taken(m, j);
         model_give_back(m, j, CB_FAILURE_TTR, 0);
         break;
     case DEADLINE_NEAR:

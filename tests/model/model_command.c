@@ -174,6 +174,9 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
         if (q->op == CB_OP_DELETE_HERE || q->op == CB_OP_DELETE_HERE_IF) {
             model_forget_job(m, j->id, false);
         }
+        if (reserved && !mine) {
+            model_note_taken(m, j);
+        }
         model_release_late(m, c);
         j->tube->cmd_delete++;
         model_delete_job(m, j);

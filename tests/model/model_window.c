@@ -357,7 +357,7 @@ void model_forget_job(struct model *m, uint64_t id, bool only_dedup)
     }
 }
 
-void model_note_timeout(struct model *m, const struct model_job *j)
+void model_note_taken(struct model *m, const struct model_job *j)
 {
     for (uint32_t i = m->n_resends; m->level >= JSM_LEVEL_RECEIPTS && i-- > 0;) {
         struct model_resend *r = &m->resends[i];

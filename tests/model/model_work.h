@@ -153,7 +153,7 @@ model_find_resend(struct model *m, const struct model_conn *c, const struct cb_c
 void model_forget(struct model *m, const struct model_resend *r);
 void model_forget_job(struct model *m, uint64_t id, bool only_dedup);
 void model_forget_removed_windows(struct model *m, const struct cb_policies *before);
-void model_note_timeout(struct model *m, const struct model_job *j);
+void model_note_taken(struct model *m, const struct model_job *j);
 bool model_may_stand_by(const struct model *m, uint64_t body_len);
 /* Turns `first` into a standby. */
 void model_stand_by(struct model *m, struct model_resend *first);

@@ -468,7 +468,7 @@ static bool add_slow(struct jsm_remembered *r, const struct jsm_conn *c)
     return true;
 }
 
-void jsm_windows_note_timeout(const struct jsm_job *j)
+void jsm_windows_note_taken(const struct jsm_job *j)
 {
     filter_puts(j->tube->machine, j->id, CB_POLICY_DEDUP_WINDOW, add_slow, j->holder);
     filter_puts(j->tube->machine, j->id, CB_POLICY_RESEND_WINDOW, add_slow, j->holder);

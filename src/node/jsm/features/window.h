@@ -64,7 +64,7 @@ struct jsm_remembered {
     struct jsm_window *window;
     struct cb_list link;      /* in its window */
     struct cb_list same_job;  /* a ring of the puts with this id and key */
-    uint64_t *slow;           /* the seq of each connection whose TTR for the job expired */
+    uint64_t *slow;           /* the seq of each connection from which the job was taken */
     struct cb_heap_node node; /* in jsm_windows.by_end */
     uint8_t n_slow;
     uint8_t digest[CB_SHA256_SIZE];
@@ -138,8 +138,8 @@ void jsm_windows_forget_job(struct jsm *m, uint64_t id);
 void jsm_windows_forget_resends(struct jsm *m, uint64_t id);
 /* A newer body replaces the job's, so dedup-window must accept the old one again. */
 void jsm_windows_forget_body(struct jsm *m, uint64_t id);
-/* The TTR of this reserved job expires. */
-void jsm_windows_note_timeout(const struct jsm_job *j);
+/* The holder loses this job without knowing: its TTR expires, or another client deletes it. */
+void jsm_windows_note_taken(const struct jsm_job *j);
 /* Closes the windows whose key is off in `to`. */
 void jsm_windows_close(struct jsm *m, const struct cb_policies *from, const struct cb_policies *to);
 /* Moves the windows of namespaces that have been opened into them. */

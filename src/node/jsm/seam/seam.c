@@ -269,6 +269,9 @@ bool jsm_ask_may_others_delete(const struct jsm_job *j)
 void jsm_on_conn_deleting(struct jsm_conn *c, const struct jsm_job *j)
 {
     jsm_event_conn_deleting(c, j);
+    if (j->holder != NULL && j->holder != c) {
+        jsm_windows_note_taken(j);
+    }
     jsm_standbys_release_late(c);
 }
 
@@ -501,7 +504,7 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
     jsm_event_run_ending(j, why);
     if (why == JSM_BY_TIMEOUT) {
         jsm_namespace_count_timeout(j->tube);
-        jsm_windows_note_timeout(j);
+        jsm_windows_note_taken(j);
     }
     /* Operators see a failure also in a tube without a policy. */
     uint32_t cause = why == JSM_BY_BURY ? CB_CAUSE_BURY : jsm_retry_failure_of(j, why);

@@ -93,6 +93,16 @@ static void the_worker_can_delete_its_job_before_its_old_session_ends(void **sta
         "d1> delete 3 => NOT_FOUND; d1> delete 1 => DELETED\n" GETS("d1", "2 [1,2]"));
 }
 
+static void a_holder_can_retry_a_job_that_another_client_has_deleted(void **state)
+{
+    begin(*state, POLICY(ORDERED, KEY(DEDUP_WINDOW) = N(100)));
+    jsm_script_run(*state, PUT("[1,1]") GETS("c1", "1 [1,1]"));
+    tell_of_p1(*state, JSM_ITEM_DETACHED);
+    jsm_script_run(*state,
+        "d1> delete 1 => DELETED; d1> put 5 0 60 [1,1] => INSERTED 1\n"
+        "c1> put 5 0 60 [1,1] => INSERTED 2");
+}
+
 static void nothing_waits_for_a_worker_that_left_or_never_had_the_job(void **state)
 {
     begin(*state, POLICY(ORDERED));
@@ -319,6 +329,7 @@ int main(void)
         TEST(its_group_waits_until_the_ttr_would_have_ended),
         TEST(any_client_can_end_that_wait),
         TEST(the_worker_can_delete_its_job_before_its_old_session_ends),
+        TEST(a_holder_can_retry_a_job_that_another_client_has_deleted),
         TEST(nothing_waits_for_a_worker_that_left_or_never_had_the_job),
         TEST(the_wait_applies_also_when_the_entry_has_no_steps_left),
         TEST(neither_an_update_nor_an_earlier_job_passes_the_worker),
