@@ -181,10 +181,11 @@ void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, stru
     }
     for (uint32_t i = 0; i < m->n_requests; i++) {
         struct cb_command *q = &m->requests[i].command;
-        /* For an unknown tube, or at a small limit of tubes, pause-tube gets another reply. */
+        /* For an unknown tube, at a small limit of tubes or at a namespace's cap, pause-tube gets
+         * another reply. */
         if (q->op == CB_OP_PAUSE_TUBE && core_level(n->core) >= JSM_LEVEL_ORDER &&
             !s->options.has_small_limits && !cb_span_eq(q->tube, cb_span_str("no-such-tube")) &&
-            sim_one_in(s, 2)) {
+            sim_one_in(s, 2) && memchr(q->tube.ptr, '/', q->tube.len) == NULL) {
             q->op = CB_OP_PAUSE_KEPT;
         }
         enum cb_op op = q->op == CB_OP_DELETE ? CB_OP_DELETE_IF

@@ -185,6 +185,18 @@ static void on_check(void *arg)
     sim_at(s, sim_now(s) + CHECK_NS, on_check, s);
 }
 
+/* A proxy that was cut off while the cluster grew may know only a member that is now outvoted. */
+static bool proxy_knows_healthy_member(const struct sim *s)
+{
+    for (uint32_t i = 0; i < ENGINE_NODES_MAX; i++) {
+        uint64_t id = s->proxies[0].node_of[i];
+        if (id != 0 && is_healthy(&s->nodes[id])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A session's id is the index of its entry. One without a proxy has expired by now. */
 static void check_proxy(struct sim_node *leader)
 {
@@ -193,7 +205,7 @@ static void check_proxy(struct sim_node *leader)
     while (id > 0 && jsm_session_get(machine, id) == NULL) {
         id--;
     }
-    if (id == 0) {
+    if (id == 0 && proxy_knows_healthy_member(leader->sim)) {
         sim_fail(leader->sim, "P17", "the proxy does not follow the leader %s", leader->name);
     }
 }
