@@ -64,20 +64,20 @@ static void add_timeout(struct cli_spec *spec, const char *def)
     add(spec, option);
 }
 
-static bool has_option(const struct cli_command *c, const char *name)
+/* Returns n_options if the command has no such option. */
+static size_t index_of(const struct cli_command *c, const char *option)
 {
-    for (size_t i = 0; i < c->n_options; i++) {
-        if (strcmp(c->options[i].long_name, name) == 0) {
-            return true;
-        }
+    size_t i = 0;
+    while (i < c->n_options && strcmp(c->options[i].long_name, option) != 0) {
+        i++;
     }
-    return false;
+    return i;
 }
 
 void cli_spec_init(struct cli_spec *spec, const char *tool, const struct cli_command *c)
 {
     CB_ASSERT(c->effect != 0);
-    CB_ASSERT(c->needs == 0 || c->timeout != NULL || has_option(c, "timeout"));
+    CB_ASSERT(c->needs == 0 || c->timeout != NULL || index_of(c, "timeout") < c->n_options);
     spec->options = (struct cb_options){.program = spec->program,
                                         .summary = c->description,
                                         .operands = c->operands,
@@ -156,12 +156,9 @@ enum cli_exit cli_usage(struct cli *cli, const char *message)
 
 bool cli_has_flag(const struct cli *cli, const char *name)
 {
-    for (size_t i = 0; i < cli->command->n_options; i++) {
-        if (strcmp(cli->command->options[i].long_name, name) == 0) {
-            return cli->given[i];
-        }
-    }
-    CB_UNREACHABLE("the command has no such option");
+    size_t i = index_of(cli->command, name);
+    CB_ASSERT(i < cli->command->n_options);
+    return cli->given[i];
 }
 
 static enum cb_options_result
