@@ -200,6 +200,9 @@ static struct cb_reply change_job(struct model *m, const struct cb_command *q)
     } else if (q->op == CB_OP_JOB_BURY && j->state != CB_STATE_BURIED) {
         model_bury_job(m, j);
     } else if (q->op == CB_OP_JOB_KICK && j->state != CB_STATE_READY) {
+        if (j->state == CB_STATE_RESERVED) {
+            model_note_taken(m, j);
+        }
         model_kick_job(m, j);
     }
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = q->id};

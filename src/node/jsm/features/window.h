@@ -138,7 +138,7 @@ void jsm_windows_forget_job(struct jsm *m, uint64_t id);
 void jsm_windows_forget_resends(struct jsm *m, uint64_t id);
 /* A newer body replaces the job's, so dedup-window must accept the old one again. */
 void jsm_windows_forget_body(struct jsm *m, uint64_t id);
-/* The holder loses this job without knowing: its TTR expires, or another client deletes it. */
+/* The holder loses this job without knowing, and may yet put its body again to retry it. */
 void jsm_windows_note_taken(const struct jsm_job *j);
 /* Closes the windows whose key is off in `to`. */
 void jsm_windows_close(struct jsm *m, const struct cb_policies *from, const struct cb_policies *to);

@@ -550,6 +550,9 @@ uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum cb_state from)
 
 void jsm_on_job_kicked(struct jsm_job *j, uint64_t stamp_ns)
 {
+    if (j->holder != NULL) {
+        jsm_windows_note_taken(j);
+    }
     jsm_retry_clear_attempts(j);
     jsm_expiry_kicked(j, stamp_ns);
 }

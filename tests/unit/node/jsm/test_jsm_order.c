@@ -103,6 +103,21 @@ static void a_holder_can_retry_a_job_that_another_client_has_deleted(void **stat
         "c1> put 5 0 60 [1,1] => INSERTED 2");
 }
 
+static void a_holder_can_retry_a_job_that_an_operator_has_taken(void **state)
+{
+    static const enum cb_op ops[] = {CB_OP_JOB_DELETE, CB_OP_JOB_BURY, CB_OP_JOB_KICK};
+    begin(*state, POLICY(KEY(DEDUP_WINDOW) = N(100)));
+    jsm_script_run(*state,
+        PUT("[1,1]") PUT("[2,1]") PUT("[3,1]")
+        GETS("c1", "1 [1,1]") GETS("c1", "2 [2,1]") GETS("c1", "3 [3,1]"));
+    for (unsigned i = 0; i < sizeof(ops) / sizeof(ops[0]); i++) {
+        assert_int_equal(change(*state, ops[i], i + 1, 1), CB_REPLY_DONE);
+    }
+    jsm_script_run(*state,
+        "c1> put 5 0 60 [1,1] => INSERTED 4; c1> put 5 0 60 [2,1] => INSERTED 5\n"
+        "d1> put 5 0 60 [3,1] => INSERTED 3; c1> put 5 0 60 [3,1] => INSERTED 6");
+}
+
 static void nothing_waits_for_a_worker_that_left_or_never_had_the_job(void **state)
 {
     begin(*state, POLICY(ORDERED));
@@ -330,6 +345,7 @@ int main(void)
         TEST(any_client_can_end_that_wait),
         TEST(the_worker_can_delete_its_job_before_its_old_session_ends),
         TEST(a_holder_can_retry_a_job_that_another_client_has_deleted),
+        TEST_WITHOUT_RELOAD(a_holder_can_retry_a_job_that_an_operator_has_taken),
         TEST(nothing_waits_for_a_worker_that_left_or_never_had_the_job),
         TEST(the_wait_applies_also_when_the_entry_has_no_steps_left),
         TEST(neither_an_update_nor_an_earlier_job_passes_the_worker),
