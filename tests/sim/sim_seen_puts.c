@@ -111,6 +111,29 @@ static bool is_within(const struct sim *s, uint64_t from_ns, uint64_t until_ns, 
     return window_s > 0 && cb_excess(until_ns, from_ns) <= window_s * CB_NS_PER_S + error_ns;
 }
 
+/* Returns true if the cluster cannot have known that the client read the reply. A proxy that
+ * reaches the cluster reports that within two seconds. */
+static bool is_in_doubt(const struct seen_tube *t, const struct seen_put *q)
+{
+    const struct seen_conn *c = q->conn;
+    if (q->answered_ns == SEEN_NEVER) {
+        return t->use != SEEN_EQUAL_JOBS; /* there each is resent, which uses it up */
+    }
+    return c->confirmed_ns < q->answered_ns &&
+           (c->was_reset ||
+            (c->is_orphaned && c->proxy_confirmed_ns < q->answered_ns + 2 * CB_NS_PER_S));
+}
+
+/* A resend that is absorbed and fails too restarts the window, whenever the cluster gets it. */
+static bool may_be_renewed(const struct seen_tube *t, const struct seen_put *p)
+{
+    unsigned n = 0;
+    for (const struct seen_put *q = t->puts; q != NULL; q = q->next) {
+        n += q->sent_ns < p->first_ns && seen_is_equal(q->body, p->body) && is_in_doubt(t, q);
+    }
+    return n >= 2;
+}
+
 /* Returns true if a window can have returned the put's id: that job was seen with this body, and
  * was neither held by the put's connection nor known to have failed or been cleared. */
 static bool may_be_remembered(const struct sim *s,
@@ -133,21 +156,10 @@ static bool may_be_remembered(const struct sim *s,
     bool is_by_key = t->policy.values[CB_POLICY_UNIQUE].text.len > 0;
     /* A resend returns the id of the job that `unique` chose, which may have another body. */
     bool is_seen = seen_ns != SEEN_NEVER || (is_by_key && window == CB_POLICY_RESEND_WINDOW);
+    uint64_t from_ns =
+        window == CB_POLICY_RESEND_WINDOW && may_be_renewed(t, p) ? p->first_ns : seen_ns;
     return p->id != p->held_id && is_seen &&
-           is_within(s, seen_ns, p->first_ns, seen_policy(t, window));
-}
-
-/* Returns true if the cluster cannot have known that the client read the reply. A proxy that
- * reaches the cluster reports that within two seconds. */
-static bool is_in_doubt(const struct seen_tube *t, const struct seen_put *q)
-{
-    const struct seen_conn *c = q->conn;
-    if (q->answered_ns == SEEN_NEVER) {
-        return t->use != SEEN_EQUAL_JOBS; /* there each is resent, which uses it up */
-    }
-    return c->confirmed_ns < q->answered_ns &&
-           (c->was_reset ||
-            (c->is_orphaned && c->proxy_confirmed_ns < q->answered_ns + 2 * CB_NS_PER_S));
+           is_within(s, from_ns, p->first_ns, seen_policy(t, window));
 }
 
 static bool shares_id(const struct seen_tube *t, const struct seen_put *p)
