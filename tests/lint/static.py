@@ -10,6 +10,7 @@ import concurrent.futures
 import json
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -17,6 +18,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RELEASE = "4865a57"
 SKIPPED = 77
+HAS_PHPCS = shutil.which("phpcs") is not None  # Debian 13 has no package of it
 # The first exception asks for C11 Annex K, which glibc does not have. The second is about speed only.
 ANALYZER = ("clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling,"
             "-clang-analyzer-optin.performance.Padding")
@@ -47,9 +49,10 @@ def command_for(root, name, build, headers):
     if name.endswith(".py"):
         types = f' && {MYPY} "$0"' if name.startswith("scripts/") else ""
         return ["sh", "-c", f'/usr/bin/python3 -m flake8 --max-line-length=120 "$0"{types}', name]
+    if name.endswith(".php") and name.startswith("deploy/") and HAS_PHPCS:
+        return ["phpcs", "-s", f"--standard={ROOT}/tests/lint/phpcs.xml", name]
     if name.endswith(".php"):
-        is_shipped = name.startswith("deploy/")
-        return ["phpcs", "-s", f"--standard={ROOT}/tests/lint/phpcs.xml", name] if is_shipped else ["php", "-l", name]
+        return ["php", "-l", name]
     if name.endswith(".sh") or (root / name).read_bytes().startswith((b"#!/bin/sh", b"#!/bin/bash")):
         return ["shellcheck", "--external-sources", "--source-path=SCRIPTDIR", name]
     return None
@@ -77,8 +80,8 @@ def self_test():
         "tests/unused.py": ("import os\n", "F401"),
         "scripts/wrong.py": ("n: int = '1'\n", "assignment"),
         "tests/broken.php": ("<?php f(;\n", "Errors parsing"),
-        "deploy/broken.php": ("<?php f(;\n", "PHPSyntax"),
-        "deploy/loose.php": ("<?php\n\necho 1;\n", "RequireStrictTypes"),
+        "deploy/broken.php": ("<?php f(;\n", "PHPSyntax" if HAS_PHPCS else "Errors parsing"),
+        "deploy/loose.php": ("<?php\n\necho 1;\n", "RequireStrictTypes" if HAS_PHPCS else None),
         "tests/unquoted": ("#!/bin/sh\nls $1\n", "SC2086"),
     }
     with tempfile.TemporaryDirectory() as folder:
@@ -103,6 +106,8 @@ def main():
     except subprocess.CalledProcessError:
         print(f"skipped: the history of this clone does not contain {RELEASE}")
         return SKIPPED
+    if not HAS_PHPCS:
+        print("phpcs is missing, so only the syntax of the Laravel package is checked")
     found = check(ROOT, names, pathlib.Path(sys.argv[1]).resolve())
     print(*found.values(), f"{len(found)} of {len(names)} new files have findings", sep="\n")
     return 1 if found else 0
