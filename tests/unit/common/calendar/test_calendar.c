@@ -29,7 +29,7 @@ static void expect(struct calendar c, int64_t at_s, const char *times)
         cb_date_format(&text, at_s, zone_at(&c.zone, at_s).offset_s);
         cb_buf_append(&text, cb_buf_len(&text) < strlen(times) ? " " : "", 1);
     }
-    assert_string_equal(text.base, times);
+    assert_string_equal((const char *)text.base, times);
     cb_buf_fini(&text);
 }
 
