@@ -638,6 +638,8 @@ void sim_answers_bind(struct sim_answers *a,
 void sim_answers_looks(struct sim_answers *a, uint64_t instance, const struct wire_to_node *m);
 /* Returns when the connection's last grant was applied. */
 uint64_t sim_answers_granted_ns(const struct sim_answers *a, uint64_t instance, uint64_t conn);
+/* Of the puts that the log answered with this id by then, returns the time of the last but one. */
+uint64_t sim_answers_earlier_put_ns(const struct sim_answers *a, uint64_t id, uint64_t until_ns);
 void sim_answers_looked(struct sim_answers *a, uint64_t instance, const struct wire_to_proxy *m);
 /* For sim_oracle_env. */
 void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r);

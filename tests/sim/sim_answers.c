@@ -200,6 +200,18 @@ uint64_t sim_answers_granted_ns(const struct sim_answers *a, uint64_t instance, 
     return g->last_ns;
 }
 
+uint64_t sim_answers_earlier_put_ns(const struct sim_answers *a, uint64_t id, uint64_t until_ns)
+{
+    uint64_t last_ns = 0, earlier_ns = 0;
+    for (const struct result *r = a->results; r < a->results + a->n_results; r++) {
+        if (r->outcome == JSM_INSERTED && r->id == id && r->at_ns <= until_ns) {
+            earlier_ns = cb_max(earlier_ns, cb_min(last_ns, r->at_ns));
+            last_ns = cb_max(last_ns, r->at_ns);
+        }
+    }
+    return earlier_ns;
+}
+
 /* The proxy has held this grant back, so no client may read it. */
 static void withdraw_grant(struct sim_answers *a, uint64_t instance, const struct cb_command *again)
 {

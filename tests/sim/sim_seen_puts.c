@@ -124,14 +124,15 @@ static bool is_in_doubt(const struct seen_tube *t, const struct seen_put *q)
             (c->is_orphaned && c->proxy_confirmed_ns < q->answered_ns + 2 * CB_NS_PER_S));
 }
 
-/* A resend that is absorbed and fails too restarts the window, whenever the cluster gets it. */
-static bool may_be_renewed(const struct seen_tube *t, const struct seen_put *p)
+/* A resend that is absorbed and fails too restarts the window. Returns when it can last have done
+ * so, or 0. Its client got no reply, so only the log tells the time. */
+static uint64_t renewed_ns(const struct sim *s, const struct seen_tube *t, const struct seen_put *p)
 {
     unsigned n = 0;
     for (const struct seen_put *q = t->puts; q != NULL; q = q->next) {
         n += q->sent_ns < p->first_ns && seen_is_equal(q->body, p->body) && is_in_doubt(t, q);
     }
-    return n >= 2;
+    return n >= 2 ? sim_answers_earlier_put_ns(s->answers, p->id, p->answered_ns) : 0;
 }
 
 /* Returns true if a window can have returned the put's id: that job was seen with this body, and
@@ -157,7 +158,7 @@ static bool may_be_remembered(const struct sim *s,
     /* A resend returns the id of the job that `unique` chose, which may have another body. */
     bool is_seen = seen_ns != SEEN_NEVER || (is_by_key && window == CB_POLICY_RESEND_WINDOW);
     uint64_t from_ns =
-        window == CB_POLICY_RESEND_WINDOW && may_be_renewed(t, p) ? p->first_ns : seen_ns;
+        window == CB_POLICY_RESEND_WINDOW ? cb_max(seen_ns, renewed_ns(s, t, p)) : seen_ns;
     return p->id != p->held_id && is_seen &&
            is_within(s, from_ns, p->first_ns, seen_policy(t, window));
 }
