@@ -16,7 +16,7 @@ static size_t count(const struct prop_session *s)
 static struct wire_conns get(const struct prop_session *s, size_t i)
 {
     struct wire_conns c;
-    memcpy(&c, cb_buf_span(&s->conns).ptr + i * sizeof(c), sizeof(c));
+    memcpy(&c, s->conns.base + s->conns.start + i * sizeof(c), sizeof(c));
     return c;
 }
 
