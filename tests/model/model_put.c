@@ -401,14 +401,19 @@ static void put_resendable(struct model *m, struct put *p, const struct cb_comma
     bool is_first_alive = first == NULL || first->conn != NULL;
     const struct model_resend *resend =
         may_be_late && is_first_alive ? find_early_resend(m, p, q) : NULL;
+    bool may_be_forgotten = may_be_late && is_first_alive && m->recent_after != 0 &&
+                            m->recent_after + q->left_ns > m->now &&
+                            model_find_recent(m, p->tube, q) == NULL;
+    if ((resend != NULL || may_be_forgotten) && updates(m, p->tube)) {
+        model_count(m, model_policy(m, p->tube, CB_POLICY_RESEND_WINDOW), CB_ACTION_RESEND);
+        model_answer_plain(m, p->conn, p->request, JSM_OUT_OF_MEMORY);
+        return;
+    }
     if (resend != NULL && has_room) {
         model_stand_by_late(m, r, p->tube, q->body);
         reply(m, p, resend->id, false);
         return;
     }
-    bool may_be_forgotten = may_be_late && is_first_alive && m->recent_after != 0 &&
-                            m->recent_after + q->left_ns > m->now &&
-                            model_find_recent(m, p->tube, q) == NULL;
     if (resend != NULL || may_be_forgotten) {
         put_deduplicated(m, p);
         return;

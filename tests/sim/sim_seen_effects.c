@@ -23,6 +23,9 @@ static uint64_t *excuse_return(struct sim *s, const struct seen_tube *t, const s
     if (s->counters.limit_BLAMED_JOBS > 0) {
         return &s->counters.effects_at_limit;
     }
+    if (t->use == SEEN_VERSIONS) {
+        return NULL; /* a late put is refused there */
+    }
     for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
         if (!seen_is_equal(p->body, run->body)) {
             continue;

@@ -132,20 +132,24 @@ static bool stands_by(const struct jsm_put *p, struct jsm_conn *c, uint64_t requ
            jsm_standby_create(p, c, request);
 }
 
-/* Returns true if it has replied with the id of an equal put that came while this one was late. */
+/* Returns true if it has replied, because an equal put may have come while this one was late. */
 static bool absorb_late(struct jsm_put *p, const uint8_t digest[CB_SHA256_SIZE])
 {
-    const struct jsm *m = p->tube->machine;
+    struct jsm *m = p->tube->machine;
     const struct jsm_recent *resend = jsm_recent_find(m, digest);
-    uint64_t window_ns = cb_policy_get(p->tube->policy, CB_POLICY_RESEND_WINDOW)->n * CB_NS_PER_S;
-    if (resend == NULL) {
-        /* Its resend may be forgotten, so it runs and absorbs nothing. */
-        p->is_late = jsm_recent_has_gap(m, p->command->left_ns);
-        return false;
+    const struct cb_policy_value *window = cb_policy_get(p->tube->policy, CB_POLICY_RESEND_WINDOW);
+    uint64_t late_ns = cb_min(p->command->left_ns, window->n * CB_NS_PER_S);
+    /* If its resend may be forgotten, it runs and absorbs nothing. */
+    p->is_late = resend == NULL
+                     ? jsm_recent_has_gap(m, p->command->left_ns)
+                     : resend->conn_seq != p->conn->seq && m->now_ns - resend->put_ns < late_ns;
+    /* It could replace a newer body whose put was acknowledged, now or as a standby. */
+    if (p->is_late && cb_policy_updates(p->tube->policy)) {
+        jsm_policy_count(m, window, CB_ACTION_RESEND);
+        jsm_reply(p->conn, p->request, JSM_OUT_OF_MEMORY);
+        return true;
     }
-    p->is_late = resend->conn_seq != p->conn->seq &&
-                 m->now_ns - resend->put_ns < cb_min(p->command->left_ns, window_ns);
-    if (!p->is_late || !stands_by(p, p->conn, p->request)) {
+    if (!p->is_late || resend == NULL || !stands_by(p, p->conn, p->request)) {
         return false;
     }
     jsm_put_reply(p, resend->id);

@@ -35,7 +35,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
     [6] = {0x78108b6396b124e1, 0x51396cd0b397e741, 0xc70815b12a1f22ff, 0xe82eeb23e018ae8a},
-    [7] = {0xb161af553702e001, 0xf0896caff77b4fbe, 0x9b9dd5e6256d8c7b, 0xe2a458c2ef9ad9c0},
+    [7] = {0xaf36cbfc6e66df83, 0x822eb86bebeafcc9, 0xa6b5e35a766f330b, 0xe2a458c2ef9ad9c0},
 };
 
 struct run {

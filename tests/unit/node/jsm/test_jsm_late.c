@@ -142,6 +142,30 @@ static void it_never_replaces_a_newer_body(void **state)
                            "d2> reserve => RESERVED 1 [1,2]");
 }
 
+static void nor_if_the_tube_is_full_or_its_resend_is_forgotten(void **state)
+{
+    set(*state, POLICY(RESEND, UPDATED, KEY(MAX_JOBS) = N(1)));
+    jsm_script_run(*state, "d1> tracked 0 0 5 [1,1]; d1> tracked 0 0 5 [1,2]; d1> received\n"
+                           "c1> late 5 0 0 5 [1,1] => OUT_OF_MEMORY; +601\n"
+                           "c2> late 610 0 0 5 [1,1] => OUT_OF_MEMORY\n"
+                           "d2> reserve => RESERVED 1 [1,2]");
+}
+
+static void nor_if_its_session_ends(void **state)
+{
+    set(*state, POLICY(RESEND, UPDATED));
+    jsm_script_run(*state, "d1> tracked 0 0 5 [1,1]; d1> tracked 0 0 5 [1,2]; d1> received\n"
+                           "c1> late 5 0 0 5 [1,1]; expire p1; +0.1\n"
+                           "d2> reserve => RESERVED 1 [1,2]");
+}
+
+static void it_updates_a_job_if_no_resend_came_first(void **state)
+{
+    set(*state, POLICY(RESEND, UPDATED));
+    jsm_script_run(*state, "d1> tracked 0 0 5 [1,1]; c1> late 5 0 0 5 [1,2] => INSERTED 1\n"
+                           "d2> reserve => RESERVED 1 [1,2]");
+}
+
 static void recent_puts_are_forgotten(void **state)
 {
     jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> close; +599");
@@ -210,6 +234,9 @@ int main(void)
         TEST(it_uses_up_an_equal_put_if_it_becomes_a_job),
         TEST(an_equal_put_from_before_the_gap_is_not_its_resend),
         TEST(it_never_replaces_a_newer_body),
+        TEST(nor_if_the_tube_is_full_or_its_resend_is_forgotten),
+        TEST(nor_if_its_session_ends),
+        TEST(it_updates_a_job_if_no_resend_came_first),
         TEST(recent_puts_are_forgotten),
         TEST(a_late_put_absorbs_none_if_its_resend_may_be_forgotten),
         TEST(it_still_absorbs_its_resend_if_only_earlier_puts_are_forgotten),

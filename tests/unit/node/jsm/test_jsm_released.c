@@ -44,7 +44,7 @@ static const struct {
     [4] = {60, 0x70cea172be0407b6, 0xfc09ff3f676fa9b9},
     [5] = {160, 0x11293ead29cd5990, 0x3a8e204b20e7a399},
     [6] = {400, 0xa34490aa66931bda, 0x481efa7705f91237},
-    [7] = {400, 0x0455dda89a7cbfd4, 0x6165de441a06e322},
+    [7] = {400, 0xcc0eb4ad210939a2, 0xc99fcbabb561fb95},
 };
 
 #define FOLD(digest, ...)                                                                          \
