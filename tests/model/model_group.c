@@ -241,6 +241,27 @@ static bool goes_before(const struct model_job *a,
     return x.last_id != y.last_id ? x.last_id < y.last_id : x.order < y.order;
 }
 
+/* The jobs that a scan has found unable to run. They only save time: a stalled group can be long. */
+struct stalled {
+    const struct model_job **jobs;
+    uint32_t n;
+};
+
+static bool
+is_runnable(const struct model *m, const struct model_job *j, struct rules rules, struct stalled *s)
+{
+    for (uint32_t i = 0; i < s->n; i++) {
+        if (share_group(s->jobs[i], j) && s->jobs[i]->place <= j->place) {
+            return false;
+        }
+    }
+    bool can_run = may_run(m, j, rules);
+    if (!can_run && j->place != 0) {
+        PUSH(s->jobs, s->n, j);
+    }
+    return can_run;
+}
+
 static struct model_job *
 first_to_run(const struct model *m, const struct model_tube *t, bool with_turns)
 {
@@ -251,14 +272,17 @@ first_to_run(const struct model *m, const struct model_tube *t, bool with_turns)
     rules.takes_turns &= with_turns;
     const struct held h =
         rules.takes_turns && m->level >= JSM_LEVEL_ORDER ? held_in(m, t) : (struct held){0};
+    struct stalled stalled = {0};
     struct model_job *best = NULL;
     for (uint32_t i = 0; t->groups.pause_steps == 0 && i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
         if (j->tube == t && settled_state(j) == CB_STATE_READY &&
-            (best == NULL || goes_before(j, best, rules, &h)) && may_run(m, j, rules)) {
+            (best == NULL || goes_before(j, best, rules, &h)) &&
+            is_runnable(m, j, rules, &stalled)) {
             best = j;
         }
     }
+    cb_free(stalled.jobs);
     cb_free(h.jobs);
     return best;
 }

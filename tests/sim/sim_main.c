@@ -96,7 +96,8 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
 {
     static struct sim sim;
     struct sim_options o;
-    const struct rlimit cpu = {SEED_CPU_MAX_S, SEED_CPU_MAX_S};
+    /* At the hard limit the kernel sends SIGKILL, which would look like a lack of memory. */
+    const struct rlimit cpu = {SEED_CPU_MAX_S, SEED_CPU_MAX_S + 1};
     (void)setrlimit(RLIMIT_CPU, &cpu);
     sim_options_draw(&o, seed, a->without);
     if (a->has_small_disks) {
