@@ -96,8 +96,7 @@ static void tell_end(struct engine_client *c, uint64_t undelivered)
 {
     struct cb_command command = {.op = CB_OP_CONN_CLOSE};
     undelivered = undelivered != 0 ? undelivered : first_undelivered(c);
-    bool may_abort = c->engine->has_notes || c->engine->session == 0; /* engine_receipt_adapt */
-    if (may_abort && (c->is_dismissed || undelivered != 0)) {
+    if (c->is_dismissed || undelivered != 0) {
         command.op = c->is_dismissed ? CB_OP_CONN_DROP : CB_OP_CONN_ABORT;
         command.position = undelivered != 0 ? undelivered : c->last_request + 1;
     }

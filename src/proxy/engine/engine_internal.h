@@ -497,7 +497,8 @@ void engine_receipts_repeat(struct engine *e);
 void engine_receipt_fini(struct engine_client *c);
 void engine_receipts_tick(struct engine *e);
 uint64_t engine_receipts_wake_ns(const struct engine *e);
-/* Turns a request into the form that the cluster's feature level allows. */
+/* Turns a request into the form that the cluster's feature level allows. This happens each time it
+ * is sent, because the feature level can rise while it is queued. */
 void engine_receipt_adapt(const struct engine *e, struct cb_command *command);
 void engine_receipts_save(const struct engine_client *c, struct cb_buf *out);
 void engine_receipts_restore(struct engine_client *c, struct cb_reader *in);

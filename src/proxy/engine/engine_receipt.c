@@ -80,12 +80,6 @@ static uint64_t written_end(const struct engine_client *c)
     return cb_excess(c->receipts.output_end, c->out_pending);
 }
 
-/* Before the first session the cluster's feature level is unknown; engine_receipt_adapt follows. */
-static bool may_report(const struct engine *e)
-{
-    return e->has_receipts || e->session == 0;
-}
-
 void engine_receipt_adapt(const struct engine *e, struct cb_command *command)
 {
     bool is_abort = command->op == CB_OP_CONN_ABORT || command->op == CB_OP_CONN_DROP;
@@ -170,7 +164,7 @@ void engine_receipt_report(struct engine_client *c)
 
 bool engine_receipt_is_open(const struct engine_client *c)
 {
-    return may_report(c->engine) && c->receipts.n_unanswered + count(&c->receipts.puts) > 0;
+    return c->receipts.n_unanswered + count(&c->receipts.puts) > 0;
 }
 
 /* ---- what the kernel knows ---- */

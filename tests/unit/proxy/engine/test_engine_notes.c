@@ -101,7 +101,7 @@ static void an_end_does_not_overtake_a_put(void **state)
     struct rig *r = *state;
     rig_write(r, 0, "put 0 0 1 1\r\nx\r\nuse a\r\n");
     rig_gone(r, 0);
-    rig_sends(r, "#3 c1 USE tube=a; #4 c1 CONN_CLOSE", "closed");
+    rig_sends(r, "#3 c1 USE tube=a; #4 c1 CONN_OPEN; #5 c1 CONN_CLOSE", "closed");
 }
 
 static void a_new_leader_gets_the_tubes_as_a_request(void **state)

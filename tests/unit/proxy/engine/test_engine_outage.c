@@ -96,7 +96,7 @@ static void a_put_is_dropped_before_a_quit_and_behind_a_use(void **state)
     assert_int_equal(puts_left_of("use a\r\n" PUT), 0);
 }
 
-static unsigned aborts_of_a_waiting_worker(uint32_t level)
+static void leave_while_waiting(uint32_t level, const char *sent, const char *unsent)
 {
     struct rig r;
     rig_start(&r);
@@ -104,21 +104,20 @@ static unsigned aborts_of_a_waiting_worker(uint32_t level)
     r.reply.levels.cluster = level;
     rig_deliver(&r, 2, 0);
     rig_connect(&r, 0);
-    rig_connect(&r, 1);
     rig_write(&r, 0, "reserve\r\n");
     rig_gone(&r, 0);
+    rig_connect(&r, 1);
     rig_gone(&r, 1);
-    unsigned aborts = queued(&r, CB_OP_CONN_ABORT);
-    assert_int_equal(queued(&r, CB_OP_CONN_CLOSE), 2 - aborts);
+    assert_int_equal(queued(&r, CB_OP_CONN_CLOSE), 1); /* of the idle client */
+    rig_sends(&r, sent, unsent);
     rig_fini(&r);
-    return aborts;
 }
 
 static void a_pending_reserve_is_reported_from_feature_level_3_on(void **state)
 {
     (void)state;
-    assert_int_equal(aborts_of_a_waiting_worker(2), 0);
-    assert_int_equal(aborts_of_a_waiting_worker(3), 1);
+    leave_while_waiting(2, "c1 CONN_CLOSE", "CONN_ABORT");
+    leave_while_waiting(3, "c1 CONN_ABORT", "c1 CONN_CLOSE");
 }
 
 static void leave_before_the_first_session(uint32_t level, const char *sent, const char *unsent)

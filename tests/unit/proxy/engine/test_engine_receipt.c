@@ -240,6 +240,32 @@ static void a_reset_alone_does_not_excuse_a_worker(void **state)
     rig_sends(r, "CONN_CLOSE", "CONN_ABORT");
 }
 
+/* A client ends with `commands` unanswered, before its proxy hears that the feature level rose. */
+static void end_before_the_raise(struct rig *r, const char *commands)
+{
+    rig_fini(r);
+    rig_start_with(r, WIRE_PROTOCOL_REVISION);
+    rig_connect(r, 0);
+    rig_write(r, 0, commands);
+    rig_sends(r, "#2 c1", "TRACKED");
+    rig_closed(r, "gone", NULL);
+    rig_gone(r, 0);
+    rig_sends(r, "attach", "#");
+    attach(r, 0);
+}
+
+static void a_raise_during_an_outage_excuses_an_undelivered_job(void **state)
+{
+    end_before_the_raise(*state, "reserve\r\n");
+    rig_sends(*state, "CONN_ABORT", "CONN_CLOSE");
+}
+
+static void a_raise_during_an_outage_leaves_a_put_in_doubt(void **state)
+{
+    end_before_the_raise(*state, PUT);
+    rig_sends(*state, "#3 c1 CONN_DOUBT", "PUT body");
+}
+
 /* Client 1 waits while client 0 dies, gets its job, and is reset after `ms`. The proxy then stalls
  * before it reads the reset. */
 static void crash_with_a_sibling(struct rig *r, uint64_t ms, uint64_t stall_ms)
@@ -362,6 +388,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_other_connections_of_a_dying_process_are_not_counted,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(nor_if_the_proxy_stalls_meanwhile, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_raise_during_an_outage_excuses_an_undelivered_job, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_raise_during_an_outage_leaves_a_put_in_doubt, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_later_crash_is_counted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_delete_overtakes_reserves_and_replies_stay_in_order,
                                         setup, teardown),
