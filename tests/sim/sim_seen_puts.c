@@ -135,6 +135,18 @@ static uint64_t renewed_ns(const struct sim *s, const struct seen_tube *t, const
     return n >= 2 ? sim_answers_earlier_put_ns(s->answers, p->id, p->answered_ns) : 0;
 }
 
+/* Returns the first time that an equal put returned the same id before this one, or SEEN_NEVER. */
+static uint64_t first_inserted_ns(const struct seen_tube *t, const struct seen_put *p)
+{
+    uint64_t ns = SEEN_NEVER;
+    for (const struct seen_put *q = t->puts; q != NULL; q = q->next) {
+        if (q->id == p->id && q->answered_ns < p->answered_ns && seen_is_equal(q->body, p->body)) {
+            ns = cb_min(ns, q->answered_ns);
+        }
+    }
+    return ns;
+}
+
 /* Returns true if a window can have returned the put's id: that job was seen with this body, and
  * was neither held by the put's connection nor known to have failed or been cleared. */
 static bool may_be_remembered(const struct sim *s,
@@ -154,6 +166,11 @@ static bool may_be_remembered(const struct sim *s,
         return false;
     }
     uint64_t seen_ns = first_seen_ns(t, p);
+    /* A newer body can replace the job before it runs. The first put is checked for that. */
+    if (seen_ns == SEEN_NEVER && window == CB_POLICY_DEDUP_WINDOW &&
+        seen_policy(t, CB_POLICY_ON_DUPLICATE) > 0) {
+        seen_ns = first_inserted_ns(t, p);
+    }
     bool is_by_key = t->policy.values[CB_POLICY_UNIQUE].text.len > 0;
     /* A resend returns the id of the job that `unique` chose, which may have another body. */
     bool is_seen = seen_ns != SEEN_NEVER || (is_by_key && window == CB_POLICY_RESEND_WINDOW);
