@@ -241,7 +241,7 @@ static bool goes_before(const struct model_job *a,
     return x.last_id != y.last_id ? x.last_id < y.last_id : x.order < y.order;
 }
 
-/* The jobs that a scan has found unable to run. They only save time: a stalled group can be long. */
+/* The jobs that a scan has found unable to run. This saves time behind a long, stalled group. */
 struct stalled {
     const struct model_job **jobs;
     uint32_t n;
