@@ -187,10 +187,14 @@ uint64_t model_group_resumed(const struct model *m, const struct model_job *j)
     return j->group_resumed != 0 && group_of(m, j).first != j ? j->group_resumed : 0;
 }
 
-/* The jobs of a tube that workers hold. They are few, so counting those of a group is quick. */
-struct held {
+struct job_list {
     const struct model_job **jobs;
     uint32_t n;
+};
+
+/* The jobs of a tube that workers hold. They are few, so counting those of a group is quick. */
+struct held {
+    struct job_list list;
     uint64_t ungrouped;
 };
 
@@ -201,7 +205,7 @@ static struct held held_in(const struct model *m, const struct model_tube *t)
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         const struct model_job *j = m->jobs[i];
         if (j->tube == t && is_held(j)) {
-            PUSH(h.jobs, h.n, j);
+            PUSH(h.list.jobs, h.list.n, j);
             all += j->state == CB_STATE_RESERVED;
             grouped += j->group.len > 0 && settled_state(j) == CB_STATE_RESERVED;
         }
@@ -213,8 +217,8 @@ static struct held held_in(const struct model *m, const struct model_tube *t)
 static uint64_t n_held_of(const struct held *h, const struct model_job *j)
 {
     uint64_t n = 0;
-    for (uint32_t i = 0; i < h->n; i++) {
-        n += share_group(h->jobs[i], j);
+    for (uint32_t i = 0; i < h->list.n; i++) {
+        n += share_group(h->list.jobs[i], j);
     }
     return j->group.len > 0 ? n : h->ungrouped;
 }
@@ -241,23 +245,20 @@ static bool goes_before(const struct model_job *a,
     return x.last_id != y.last_id ? x.last_id < y.last_id : x.order < y.order;
 }
 
-/* The jobs that a scan has found unable to run. This saves time behind a long, stalled group. */
-struct stalled {
-    const struct model_job **jobs;
-    uint32_t n;
-};
-
-static bool
-is_runnable(const struct model *m, const struct model_job *j, struct rules rules, struct stalled *s)
+/* `stalled` collects the jobs that cannot run. This saves time behind a long, stalled group. */
+static bool is_runnable(const struct model *m,
+                        const struct model_job *j,
+                        struct rules rules,
+                        struct job_list *stalled)
 {
-    for (uint32_t i = 0; i < s->n; i++) {
-        if (share_group(s->jobs[i], j) && s->jobs[i]->place <= j->place) {
+    for (uint32_t i = 0; i < stalled->n; i++) {
+        if (share_group(stalled->jobs[i], j) && stalled->jobs[i]->place <= j->place) {
             return false;
         }
     }
     bool can_run = may_run(m, j, rules);
     if (!can_run && j->place != 0) {
-        PUSH(s->jobs, s->n, j);
+        PUSH(stalled->jobs, stalled->n, j);
     }
     return can_run;
 }
@@ -272,7 +273,7 @@ first_to_run(const struct model *m, const struct model_tube *t, bool with_turns)
     rules.takes_turns &= with_turns;
     const struct held h =
         rules.takes_turns && m->level >= JSM_LEVEL_ORDER ? held_in(m, t) : (struct held){0};
-    struct stalled stalled = {0};
+    struct job_list stalled = {0};
     struct model_job *best = NULL;
     for (uint32_t i = 0; t->groups.pause_steps == 0 && i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
@@ -283,7 +284,7 @@ first_to_run(const struct model *m, const struct model_tube *t, bool with_turns)
         }
     }
     cb_free(stalled.jobs);
-    cb_free(h.jobs);
+    cb_free(h.list.jobs);
     return best;
 }
 
