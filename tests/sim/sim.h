@@ -676,8 +676,6 @@ void sim_calm_connected(struct sim *s, uint32_t conn, const struct sim_proxy *p)
 void sim_calm_not_before(struct sim *s, uint64_t ns);
 /* It ends by a fault, or because sim_calm_gives_up was asked. */
 void sim_calm_excuse(struct sim *s, uint32_t conn);
-/* Its proxy ended before it had accepted the connection. */
-void sim_calm_refused(struct sim *s, uint32_t conn);
 /* The proxy closes its clients, since it heard of no leader for too long. */
 void sim_calm_gives_up(const struct sim_proxy *p, const char *why);
 void sim_calm_causes(struct sim *s, struct hist_causes *out);

@@ -29,7 +29,7 @@ struct sim_calm {
     struct proxy_calm proxies[SIM_PROXIES_MAX];
     struct {
         uint8_t proxy;
-        bool is_excused, was_refused;
+        bool is_excused;
     } * conns; /* by the history's number */
     size_t cap_conns;
 };
@@ -212,12 +212,6 @@ void sim_calm_excuse(struct sim *s, uint32_t conn)
     s->calm->conns[conn].is_excused = true;
 }
 
-void sim_calm_refused(struct sim *s, uint32_t conn)
-{
-    sim_calm_excuse(s, conn);
-    s->calm->conns[conn].was_refused = true;
-}
-
 void sim_calm_gives_up(const struct sim_proxy *p, const char *why)
 {
     struct sim *s = p->sim;
@@ -236,9 +230,6 @@ static uint64_t without_cause_ns(void *data, uint32_t conn, uint64_t from_ns, ui
     const struct sim *s = data;
     if (conn > s->next_conn) {
         return 0; /* it only stands for a withheld job (sim_answers.c) */
-    }
-    if (s->calm->conns[conn].was_refused) {
-        return 0; /* if its proxy was killed in a pause, the simulated reset waits for that pause */
     }
     return longest(&s->calm->proxies[s->calm->conns[conn].proxy], from_ns, until_ns);
 }

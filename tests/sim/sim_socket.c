@@ -411,7 +411,7 @@ void sim_sockets_ops(struct engine_ops *ops)
 static void on_accept_dropped(void *arg)
 {
     struct sim_socket *k = ((struct piece *)arg)->socket;
-    sim_calm_refused(k->sim, k->number);
+    sim_calm_excuse(k->sim, k->number);
     send_down(k, piece_make(k, PIECE_RESET)); /* nobody listens any more */
     piece_free(arg);
 }

@@ -237,7 +237,19 @@ void fake_process_start(struct fake_process *p)
 
 void fake_process_end(struct fake_process *p)
 {
+    struct fake_world *w = p->world;
     p->up = false;
+    if (p->paused_until_ns <= w->now_ns) {
+        return;
+    }
+    /* Events that wait for the pause are dropped now, as a kernel resets the sockets at once. */
+    for (uint32_t i = 0; i < w->events.len; i++) {
+        struct event *e = CB_CONTAINER(w->events.nodes[i], struct event, node);
+        if (e->target == p && e->at_ns == p->paused_until_ns) {
+            e->at_ns = w->now_ns;
+        }
+    }
+    cb_heap_rebuild(&w->events);
 }
 
 #define PPM INT64_C(1000000)
