@@ -1,4 +1,5 @@
 /* The texts of stats, stats-tube and stats-job: the cluster's numbers, the process's facts. */
+#include "common/base/cb_math.h"
 #include "proxy/engine/engine_internal.h"
 #include "proxy/engine/engine_namespace.h"
 
@@ -50,6 +51,9 @@ static void write_all(const struct engine_client *c,
         memcpy(text.commands, commands.ptr, commands.len);
         count_clients(e, c->scope.ns, &text);
     }
+    /* While requests wait in this proxy, the leader's count can lack the connection that asks. */
+    text.current_connections = cb_max(text.current_connections, 1);
+    text.total_connections = cb_max(text.total_connections, 1);
     e->ops.facts(e->ops.ctx, &text);
     bs_yaml_stats(out, &text);
 }

@@ -73,7 +73,9 @@ static void a_reserve_counts_as_waiting_once_it_is_applied(CB_UNUSED void **stat
         rig_sends(r, "kind=1 ", "attach");
         rig_read_result(r, applied, true)->stats_kind = WIRE_STATS_ALL;
         rig_deliver(r, r->last_seq, applied);
-        assert_non_null(strstr(rig_take(r, 1), applied == 2 ? "waiting: 0" : "waiting: 1"));
+        const char *text = rig_take(r, 1);
+        assert_non_null(strstr(text, applied == 2 ? "waiting: 0" : "waiting: 1"));
+        assert_non_null(strstr(text, "current-connections: 2"));
     }
 }
 
