@@ -6,6 +6,7 @@
 
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
+#include "node/proposer/prop_internal.h"
 #include "sim/sim.h"
 
 #define LOOK_NS (20 * CB_NS_PER_MS)
@@ -131,12 +132,35 @@ static uint64_t disturbances(const struct sim *s)
            c->members_removed;
 }
 
+static bool has_waiting_loan(const struct budget_pool *pool)
+{
+    return pool->small.n_waiting + pool->large.n_waiting > 0;
+}
+
+/* A proxy that is frozen or cut off keeps the memory that it has borrowed (ADR 34). With the tiny
+ * budgets here, one such proxy can hold what the others wait for. */
+static bool is_loan_stuck(struct sim *s)
+{
+    const struct sim_node *leader = sim_leader(s);
+    if (leader == NULL) {
+        return false;
+    }
+    bool is_any_away = false;
+    for (uint32_t i = 0; i < s->options.proxies; i++) {
+        const struct sim_proxy *p = &s->proxies[i];
+        is_any_away |= p->process.paused_until_ns > sim_now(s) ||
+                       is_cut(s, (unsigned)leader->id, sim_place_of_proxy(p));
+    }
+    const struct prop_flow *f = &core_proposer(leader->core)->flow;
+    return is_any_away && (has_waiting_loan(&f->requests) || has_waiting_loan(&f->replies));
+}
+
 /* What the calm is like; 0: there is none. */
 static uint64_t calm_of(struct sim *s, const struct sim_proxy *p)
 {
     const struct fake_net_faults *net = fake_world_net(s->world);
     if (p->engine == NULL || p->process.paused_until_ns > sim_now(s) || net->lost > 0 ||
-        net->late > 0 || net->held > 0 || sim_now(s) < s->calm->not_before_ns) {
+        net->late > 0 || net->held > 0 || sim_now(s) < s->calm->not_before_ns || is_loan_stuck(s)) {
         return 0;
     }
     uint32_t nodes = core_of(s, p);
