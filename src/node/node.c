@@ -341,7 +341,7 @@ static void poll_for(struct node *n, uint64_t ms, uv_timer_cb look)
 static void close_store(uv_timer_t *timer)
 {
     struct node *n = timer->loop->data;
-    if (core_disk_delay_ms(n->core) >= HEALTH_STALLED_MS && !store_is_full(n->dir.store)) {
+    if (core_disk_delay_ms(n->core) >= CB_DISK_STALLED_MS && !store_is_full(n->dir.store)) {
         cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for the stalled disk\"");
     } else if (!core_is_busy(n->core)) {
         history_close(n->history);

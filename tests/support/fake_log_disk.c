@@ -296,6 +296,10 @@ struct later {
 static void on_later(void *arg)
 {
     struct later l = *(struct later *)arg;
+    if (l.run != NULL && l.disk->is_stalled) {
+        l.disk->clock.at(l.disk->clock.ctx, STALL_NS, on_later, cb_free, arg);
+        return;
+    }
     cb_free(arg);
     if (l.disk->is_dead) {
         return;

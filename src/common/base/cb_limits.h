@@ -143,6 +143,7 @@
 /* --- the proxy's clients --- */
 #define CB_CLIENT_OUTPUT_MAX (64 * CB_KIB) /* answers not yet taken; then its requests wait */
 #define CB_CLIENT_PIPELINE_MAX 1024        /* commands of one client without an answer yet */
+#define CB_CLIENT_LOST_JOBS_MAX 1024       /* expired reservations whose ids a proxy keeps */
 #define CB_CLIENT_READ_SIZE (16 * CB_KIB)
 
 /* --- the log --- */
@@ -208,6 +209,8 @@
 #define CB_RAFT_SNAPSHOT_TRAILING_MIN 2
 #define CB_RAFT_INFLIGHT_MIN CB_ENTRIES_IN_FLIGHT_FULL
 #define CB_RAFT_LOG_BYTES (96 * CB_MIB) /* of entries in memory, near enough */
+/* A disk that takes this long for one operation has stalled. Elections allow for faster ones. */
+#define CB_DISK_STALLED_MS 3000
 #define CB_RAFT_INFLIGHT_MAX 128
 #define CB_RAFT_SEGMENT_SIZE (8 * CB_MIB)
 /* Entries that wait for a majority; beyond it a follower that is behind would never catch up. */

@@ -18,7 +18,7 @@
 static bool has_flag(const struct core *c, uint64_t id)
 {
     const struct health_row *row = health_row_of(&c->health, id);
-    return row->report.is_compacting && row->report.disk_delay_ms < HEALTH_STALLED_MS &&
+    return row->report.is_compacting && row->report.disk_delay_ms < CB_DISK_STALLED_MS &&
            core_now(c) - row->contact.asked_ns < HEALTH_REPORT_NS;
 }
 

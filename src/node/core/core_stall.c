@@ -39,7 +39,7 @@ static void sample_delay(struct core *c)
     }
     s->peak_ms[0] = cb_max(s->peak_ms[0], cb_max(commit_delay_ms(c), log_and_read_delay_ms(c)));
     uint64_t delay_ms = core_disk_delay_ms(c);
-    if (s->is_logged != (delay_ms >= HEALTH_STALLED_MS)) {
+    if (s->is_logged != (delay_ms >= CB_DISK_STALLED_MS)) {
         s->is_logged = !s->is_logged;
         cb_log(s->is_logged ? CB_LOG_ERROR : CB_LOG_INFO,
                s->is_logged ? "disk.stalled" : "disk.resumed", "delay_ms=%" PRIu64, delay_ms);

@@ -15,8 +15,6 @@
 
 #include "node/replica/replica.h"
 
-/* A disk that takes this long for one operation has stalled. */
-#define HEALTH_STALLED_MS 3000
 /* A member that misses this many status exchanges in a row is unreachable. */
 #define HEALTH_MISSED 3
 /* A report is outdated after this time. */

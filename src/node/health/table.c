@@ -40,7 +40,7 @@ void health_update(struct health_table *t, const struct replica_status *s, uint6
             row->space.heard_ns = row->space.stored_ns = now_ns;
         }
         row->progress = s->peers[i];
-        if (cb_max(row->progress.late_ms, row->report.disk_delay_ms) < HEALTH_STALLED_MS) {
+        if (cb_max(row->progress.late_ms, row->report.disk_delay_ms) < CB_DISK_STALLED_MS) {
             row->space.stored_ns = now_ns;
         }
     }

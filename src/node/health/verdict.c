@@ -103,7 +103,7 @@ static bool has_failed(const struct health_table *t,
     if (has_replied && row->report.is_certificate_expired) {
         return FAULT(out, "its certificate has expired, so new connections fail: renew it");
     }
-    if (has_replied && row->report.disk_delay_ms >= HEALTH_STALLED_MS) {
+    if (has_replied && row->report.disk_delay_ms >= CB_DISK_STALLED_MS) {
         return (row->space.free < CB_RAFT_SEGMENT_SIZE && lacks_space(row, FULL, out)) ||
                FAULT(out,
                      "its disk has stalled (an operation has waited %" PRIu64 " s): check the disk",

@@ -16,6 +16,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
 #include "common/metrics/histogram.h"
+#include "common/metrics/recent_mean.h"
 
 #define LOG_NAME_MAX 40
 /* Limits one write of zeros, which an append may have to wait for. */
@@ -65,6 +66,7 @@ struct log_disk_ops {
 struct log_disk {
     const struct log_disk_ops *ops;
     struct histogram write_times; /* until each `write` was durable; only a real disk counts */
+    struct recent_mean recent_writes;
 };
 
 #endif

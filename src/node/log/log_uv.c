@@ -302,6 +302,7 @@ static void finish_write(struct log_disk *d, struct log_write *w, int error)
 {
     uint64_t took_ns = uv_hrtime() - w->begun_ns;
     histogram_add(&d->write_times, took_ns);
+    recent_mean_add(&d->recent_writes, took_ns, w->begun_ns + took_ns);
     cb_trace("log-write", took_ns);
     w->done(w, error);
 }

@@ -137,7 +137,9 @@ static void on_tick(struct raft_io *io)
     replica_disk_check(r);
     replica_pin_log(r);
     replica_enter(r);
-    tick_raft(r);
+    if (replica_vote_may_tick(r)) {
+        tick_raft(r);
+    }
     replica_leave(r);
     replica_members_tick(r);
     replica_history_tick(r);

@@ -344,7 +344,7 @@ const char *replica_address_of(const struct replica *r, uint64_t id);
     X(snapshots_extended, "snapshots that kept all entries for a member that needs them")          \
     X(entries_applied, "entries handed to the owner")                                              \
     X(entries_skipped, "entries that the owner's state held already")                              \
-    X(votes_without_room, "messages dropped because a full or stalled disk took no vote")          \
+    X(votes_without_room, "messages dropped because a term or a vote was not on disk yet")         \
     X(disk_full_waits, "times an append was late while the disk was full")
 
 struct replica_counters {
@@ -387,6 +387,8 @@ uint64_t replica_commit_index(struct replica *r);
 const struct replica_counters *replica_counters_get(const struct replica *r);
 /* How long the disk took to make each write of the log durable. */
 const struct histogram *replica_write_times(const struct replica *r);
+/* Returns the mean of the latest of those times. */
+uint64_t replica_recent_write_us(const struct replica *r);
 /* True while the log has something to write and the disk is full. */
 bool replica_waits_for_room(const struct replica *r);
 

@@ -24,9 +24,7 @@ void replica_alone_check(struct replica *r)
 {
     if (replica_alone_must_wait(r)) {
         raft_term term = raft_current_term(&r->raft) + 1;
-        /* Both end the process when they fail. */
-        CB_ASSERT(replica_io_set_term(r->raft_io, term) == 0);
-        CB_ASSERT(replica_io_set_vote(r->raft_io, r->id) == 0);
+        replica_vote_store_now(r, term);
         replica_enter_term(r, term);
         r->counters.g17_term_of_its_own++;
     }

@@ -1,11 +1,9 @@
 /* libraft's disk: the log (node/log), whose errors end the process (guard g5). Slow writes are
  * measured and waited for. */
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "common/base/cb_mem.h"
-#include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
 #include "node/log/log_disk.h"
 #include "node/log/log_vote.h"
@@ -41,6 +39,10 @@ void replica_disk_drop(struct replica *r)
     if (r->put.submitted) {
         cb_list_remove(&r->put.write.link);
     }
+    if (r->voting.is_writing) {
+        cb_list_remove(&r->voting.write.link);
+    }
+    cb_buf_fini(&r->voting.held);
     drop(&r->writes);
     drop(&r->finished);
     if (r->log != NULL) {
@@ -51,6 +53,11 @@ void replica_disk_drop(struct replica *r)
 const struct histogram *replica_write_times(const struct replica *r)
 {
     return &r->env.disk->write_times;
+}
+
+uint64_t replica_recent_write_us(const struct replica *r)
+{
+    return recent_mean_us(&r->env.disk->recent_writes);
 }
 
 /* --- appends --- */
@@ -126,7 +133,7 @@ static void on_appended(struct log_op *op)
     struct append *a = CB_CONTAINER(op, struct append, write.op);
     struct replica *r = a->r;
     r->last_term = a->last_term;
-    replica_disk_end(r, &a->write);
+    replica_disk_end(&a->write);
     cb_list_push_back(&r->finished, &a->write.link);
     note_capacity(r);
     replica_disk_report(r);
@@ -139,9 +146,8 @@ void replica_disk_begin(struct replica *r, struct replica_write *w)
     cb_list_push_back(&r->writes, &w->link);
 }
 
-void replica_disk_end(struct replica *r, struct replica_write *w)
+void replica_disk_end(struct replica_write *w)
 {
-    r->written_ms = r->awake_ms;
     cb_list_remove(&w->link);
 }
 
@@ -157,7 +163,7 @@ int replica_io_append(struct raft_io *io,
                       raft_io_append_cb cb)
 {
     struct replica *r = replica_of_io(io);
-    CB_ASSERT(n > 0);
+    CB_ASSERT(n > 0 && entries[n - 1].term <= r->vote.term);
     struct append *a = cb_calloc(1, sizeof *a + n * sizeof a->entries[0]);
     a->r = r;
     a->req = req;
@@ -213,12 +219,6 @@ uint64_t replica_write_delay_ms(const struct replica *r)
                : r->awake_ms - CB_CONTAINER(oldest, struct replica_write, link)->since_ms;
 }
 
-static bool is_hung(const struct replica *r)
-{
-    return replica_write_delay_ms(r) >= LATE_MS && r->awake_ms - r->written_ms >= LATE_MS &&
-           !log_is_full(r->log);
-}
-
 /* A stalled disk does not stop the process: all members' disks may pause together. */
 void replica_disk_check(struct replica *r)
 {
@@ -237,58 +237,6 @@ bool replica_waits_for_room(const struct replica *r)
 {
     /* It is looked at each LATE_MS. */
     return r->disk_full_ms != 0 && r->awake_ms - r->disk_full_ms < 3 * LATE_MS;
-}
-
-/* --- term and vote --- */
-
-/* libraft goes on when that fails, as if it had been stored: so it is tried before libraft may want
- * it. Writing the same again needs room where somebody has copied the folder and the file system
- * lets both share their blocks; after that the file has its own. */
-bool replica_disk_can_vote(struct replica *r)
-{
-    if (is_hung(r)) {
-        return false; /* the write would block the loop, and the node could not report the stall */
-    }
-    int error = log_vote_store(r->disk, &r->vote, r->vote.term, r->vote.vote);
-    if (error == ENOSPC) {
-        r->disk_full_ms = r->awake_ms;
-        cb_log(CB_LOG_ERROR, "raft.disk-full", "err=\"a vote waits for free disk space\"");
-    }
-    return error != ENOSPC; /* any other error ends the process when there is a vote */
-}
-
-static void store_vote(struct replica *r, raft_term term, raft_id vote)
-{
-    int error = log_vote_store(r->disk, &r->vote, term, vote);
-    if (error != 0) {
-        replica_die(r,
-                    "storing term %llu and the vote in it failed: %s; %s, then "
-                    "restart this node",
-                    term, strerror(error), cb_errno_advice(error));
-    }
-}
-
-int replica_io_set_term(struct raft_io *io, raft_term term)
-{
-    struct replica *r = replica_of_io(io);
-    CB_ASSERT(term >= r->vote.term);
-    /* libraft does this before each vote; storing a term erases the vote that was given in it, and
-     * a crash before the next call would make that final. */
-    if (term != r->vote.term) {
-        store_vote(r, term, 0);
-    }
-    return 0;
-}
-
-int replica_io_set_vote(struct raft_io *io, raft_id id)
-{
-    struct replica *r = replica_of_io(io);
-    /* Two votes in one term can make two leaders. */
-    CB_ASSERT(r->vote.vote == 0 || r->vote.vote == id);
-    if (r->vote.vote != id) {
-        store_vote(r, r->vote.term, id);
-    }
-    return 0;
 }
 
 /* --- start --- */

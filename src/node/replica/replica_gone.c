@@ -60,6 +60,7 @@ void replica_link_ended(struct replica *r, uint64_t id)
     }
     if (replica_is_member(r, id)) {
         struct replica_peer *p = replica_peer_of(r, id);
+        p->owes_vote = false;
         p->heard_ms = 0;    /* it may be dead, so no change of the members may rely on it */
         p->follow_term = 0; /* it may have restarted, so it counts again once it has caught up */
     }
@@ -103,7 +104,7 @@ void replica_member_gone(struct replica *r, uint64_t id)
 /* What is being written counts for the votes: libraft would begin to wait anew instead. */
 static bool has_all_on_disk(struct replica *r)
 {
-    return replica_peek(r).last_stored >= raft_last_index(&r->raft);
+    return replica_peek(r).last_stored >= raft_last_index(&r->raft) && !r->voting.is_writing;
 }
 
 void replica_gone_check(struct replica *r)

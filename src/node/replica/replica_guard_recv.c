@@ -136,6 +136,9 @@ static bool guard_append(struct replica *r, struct raft_message *m)
     if (!fits_history(r, m)) {
         return drop_append(a, &r->counters.history_drops);
     }
+    if (a->term > r->vote.term) {
+        free_entries(a); /* the leader repeats them after the term is stored and acknowledged */
+    }
     cut_before_change(r, a);
     mend_from_zero(r, a);
     clamp_commit(r, a);
@@ -220,14 +223,6 @@ static void note_capacity(struct replica *r, uint64_t id, unsigned short kib)
     p->capacity = kib;
 }
 
-/* The term stands in the same place in all of libraft's messages. */
-static bool may_need_vote(const struct replica *r, const struct raft_message *m)
-{
-    bool is_asked = m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote;
-    return m->type == RAFT_TIMEOUT_NOW || m->type == RAFT_REQUEST_VOTE_RESULT ||
-           (!is_asked && m->append_entries.term > raft_current_term(&r->raft));
-}
-
 bool replica_guard_recv(struct replica *r, struct raft_message *m)
 {
     if (m->type == REPLICA_WIRE_CLAIM) {
@@ -243,7 +238,7 @@ bool replica_guard_recv(struct replica *r, struct raft_message *m)
     if (replica_confirm_recv(r, m)) {
         return false;
     }
-    if (may_need_vote(r, m) && !replica_disk_can_vote(r)) {
+    if (!replica_vote_may_recv(r, m)) {
         return drop_message(m, &r->counters.votes_without_room);
     }
     switch (m->type) {

@@ -52,7 +52,13 @@ int replica_io_send(struct raft_io *io,
         cb(req, RAFT_NOCONNECTION);
         return 0;
     }
-    if (!replica_history_may_send(r, m.server_id)) {
+    if (m.type == RAFT_REQUEST_VOTE_RESULT) {
+        mend_vote_result(r, &m.request_vote_result);
+        replica_confirm_announce(&m.request_vote_result.features);
+    } else if (m.type == RAFT_APPEND_ENTRIES_RESULT) {
+        replica_confirm_announce(&m.append_entries_result.features);
+    }
+    if (!replica_vote_may_send(r, &m) || !replica_history_may_send(r, m.server_id)) {
         cb(req, RAFT_NOCONNECTION);
         return 0;
     }
@@ -61,12 +67,6 @@ int replica_io_send(struct raft_io *io,
                   r->snapshot.term == m.install_snapshot.last_term);
         replica_send_install(r, req, &m, cb);
         return 0;
-    }
-    if (m.type == RAFT_REQUEST_VOTE_RESULT) {
-        mend_vote_result(r, &m.request_vote_result);
-        replica_confirm_announce(&m.request_vote_result.features);
-    } else if (m.type == RAFT_APPEND_ENTRIES_RESULT) {
-        replica_confirm_announce(&m.append_entries_result.features);
     }
     if (r->io.send(io, req, &m, cb) != 0) {
         cb(req, RAFT_NOCONNECTION);

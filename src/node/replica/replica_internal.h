@@ -45,6 +45,7 @@ struct replica_peer {
     bool has_rejected;   /* entries, since it was told: it needs a newer snapshot */
     bool has_capacity;   /* it has told how much its log can store, in KiB */
     unsigned short capacity;
+    bool owes_vote; /* replica_vote.c: this candidate waits for its reply */
     /* replica_confirm.c */
     bool confirms;           /* it can be asked */
     uint64_t confirmed_term; /* what it answered last, in that term */
@@ -101,6 +102,18 @@ struct replica_write {
     struct log_op op;
 };
 
+/* The state of replica_vote.c. */
+struct replica_vote {
+    bool is_writing; /* libraft's term and vote are not on disk yet */
+    struct replica_write write;
+    struct log_vote written; /* this and `error` belong to the worker thread during a write */
+    int error;
+    struct cb_buf held;               /* struct raft_message, to be sent after the write */
+    struct raft_request_vote request; /* the last one of this member as a candidate */
+    uint64_t wait_until_ms;           /* for the replies to it */
+    unsigned doublings;               /* of that wait, since a leader was last known */
+};
+
 /* A snapshot that is being taken or installed; libraft has at most one at a time. */
 struct replica_put {
     struct replica *r;
@@ -155,7 +168,8 @@ struct replica {
     /* replica_disk.c */
     struct log_disk *disk;
     struct log *log;
-    struct log_vote vote;
+    struct log_vote vote; /* as it is on disk */
+    struct replica_vote voting;
     struct replica_sizes sizes; /* replica_threshold.c */
     struct cb_list writes;      /* struct replica_write, in the order of libraft's calls */
     struct cb_list finished;    /* appends on disk, not yet told to libraft */
@@ -163,7 +177,6 @@ struct replica {
     uint64_t next_index;             /* of the next entry appended */
     uint64_t last_term;              /* of the last entry on disk */
     uint64_t awake_ms, last_tick_ms; /* time without the periods in which the process was frozen */
-    uint64_t written_ms;             /* of awake_ms: when a write last completed */
     uint64_t disk_full_ms;           /* of awake_ms: when the disk was last seen full */
 
     /* replica_gone.c */
@@ -234,6 +247,9 @@ uint64_t replica_trail_term(const struct raft *raft, uint64_t index);
 void replica_configure_raft(struct replica *r);
 void replica_forget_leader(struct replica *r);
 void replica_expire_election_timer(struct replica *r);
+void replica_restart_election_timer(struct replica *r);
+/* Makes the next election of this candidate begin with a pre-vote. */
+void replica_return_to_pre_vote(struct replica *r);
 /* Enters `term` with a vote for this member. The caller has stored both. */
 void replica_enter_term(struct replica *r, uint64_t term);
 /* Withdraws r->change, which raft_assign leaves behind when it fails. */
@@ -299,6 +315,18 @@ bool replica_alone_must_wait(const struct replica *r);
 /* At the end of a call into libraft. */
 void replica_alone_check(struct replica *r);
 
+/* replica_vote.c */
+int replica_io_set_term(struct raft_io *io, raft_term term);
+int replica_io_set_vote(struct raft_io *io, raft_id id);
+/* Stores a vote for this member in `term`, and blocks until it is on disk. */
+void replica_vote_store_now(struct replica *r, uint64_t term);
+/* Returns false if the message must wait for the disk. A copy is then sent later. */
+CB_MUST_USE bool replica_vote_may_send(struct replica *r, const struct raft_message *m);
+/* Returns false if the message must be dropped, because a term is not on disk yet. */
+CB_MUST_USE bool replica_vote_may_recv(struct replica *r, const struct raft_message *m);
+/* Returns false while libraft's election timer must not expire. Call it before each tick. */
+CB_MUST_USE bool replica_vote_may_tick(struct replica *r);
+
 /* replica_voteless.c */
 /* Hands the message to libraft. */
 void replica_voteless_recv(struct replica *r, struct raft_io *io, struct raft_message *m);
@@ -329,8 +357,6 @@ int replica_io_load(struct raft_io *io,
                     raft_index *start_index,
                     struct raft_entry *entries[],
                     size_t *n_entries);
-int replica_io_set_term(struct raft_io *io, raft_term term);
-int replica_io_set_vote(struct raft_io *io, raft_id id);
 int replica_io_append(struct raft_io *io,
                       struct raft_io_append *req,
                       const struct raft_entry entries[],
@@ -339,15 +365,13 @@ int replica_io_append(struct raft_io *io,
 int replica_io_truncate(struct raft_io *io, raft_index index);
 /* It is watched from now on. */
 void replica_disk_begin(struct replica *r, struct replica_write *w);
-void replica_disk_end(struct replica *r, struct replica_write *w);
+void replica_disk_end(struct replica_write *w);
 /* Tells libraft of what is on disk, unless that is held. */
 void replica_disk_report(struct replica *r);
 /* As far as is known, that member can store no more without making another file. */
 bool replica_is_log_full(struct replica *r, uint64_t id);
 /* A majority can store entries without making another file, as far as is known. */
 bool replica_has_room(struct replica *r);
-/* A term and a vote can be stored now. */
-bool replica_disk_can_vote(struct replica *r);
 void replica_disk_check(struct replica *r);
 void replica_disk_drop(struct replica *r);
 

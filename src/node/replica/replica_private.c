@@ -29,7 +29,8 @@ static bool reads_back(struct raft probe)
 }
 
 /* No function reads `tracer` or `legacy.change`, so their neighbors are checked: raft_init sets
- * `io`, and makes `legacy.pending` an empty queue, which points to itself. */
+ * `io`, and makes `legacy.pending` an empty queue, which points to itself. `candidate_state` shares
+ * a union with `follower_state`. */
 static bool has_layout(const struct replica *r)
 {
     const struct raft *raft = &r->raft;
@@ -115,6 +116,18 @@ void replica_expire_election_timer(struct replica *r)
 {
     r->raft.election_timer_start = replica_now_ms(r);
     r->raft.follower_state.randomized_election_timeout = 0; /* libraft draws the next one */
+}
+
+void replica_restart_election_timer(struct replica *r)
+{
+    r->raft.election_timer_start = replica_now_ms(r);
+}
+
+void replica_return_to_pre_vote(struct replica *r)
+{
+    CB_ASSERT(raft_state(&r->raft) == RAFT_CANDIDATE && !r->raft.candidate_state.in_pre_vote);
+    r->raft.candidate_state.in_pre_vote = true;
+    r->raft.candidate_state.disrupt_leader = false;
 }
 
 void replica_enter_term(struct replica *r, uint64_t term)

@@ -108,7 +108,7 @@ static void on_put_done(struct log_op *op)
 {
     struct replica_put done = *CB_CONTAINER(op, struct replica_put, write.op);
     struct replica *r = done.r;
-    replica_disk_end(r, &r->put.write);
+    replica_disk_end(&r->put.write);
     replica_disk_report(r); /* while libraft still has the entries: see is_held */
     replica_snapshot_note(r, &op->record.base);
     r->put.active = r->put.submitted = false;

@@ -20,12 +20,12 @@ def slow_down_syncs(cluster, binaries, seconds, names=None):
 def make_slowable(cluster, *names):
     """Lets `slow` act on these nodes, or on all, from their next start. Returns the cluster."""
     for name in names or cluster.names:
-        (cluster.dir / f"{name}.speed").write_bytes(bytes(2))
+        (cluster.dir / f"{name}.speed").write_bytes(bytes(3))
         _preload(cluster, cluster.bin, name, f"SLOW_DISK={cluster.dir}/{name}.speed")
     return cluster
 
 
-def slow(cluster, name, log=1, database=1):
-    """Multiplies the duration of the node's writes."""
+def slow(cluster, name, log=1, database=1, added_s=0):
+    """Multiplies the duration of the node's writes, and adds to it in tenths of a second."""
     with (cluster.dir / f"{name}.speed").open("r+b") as f:
-        f.write(bytes([log, database]))
+        f.write(bytes([log, database, round(10 * added_s)]))

@@ -1,8 +1,8 @@
 /* For LD_PRELOAD: slows down or hangs a node's durable writes.
  *
- * The file $SLOW_DISK has two bytes, for the log and for the database. Each is the factor by which
- * a write takes longer; 0 and 1 mean normal speed, and HUNG means that it never ends. The log
- * writes with pwritev2, and LMDB commits with fdatasync.
+ * The file $SLOW_DISK has a byte for the log and one for the database. Each is the factor by which
+ * a write takes longer; 0 and 1 mean normal speed, and HUNG means that it never ends. A third byte
+ * adds that many tenths of a second. The log writes with pwritev2, and LMDB commits with fdatasync.
  *
  * Alternatively, $SLOW_DISK_US adds that many microseconds to each durable write. */
 #include <dlfcn.h>
@@ -17,9 +17,9 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LOG, DATABASE, HUNG = 255, SYSCALL_ARGUMENTS = 6 };
+enum { LOG, DATABASE, ADDED, HUNG = 255, SYSCALL_ARGUMENTS = 6 };
 
-static const volatile uint8_t *factors = (const uint8_t[]){1, 1};
+static const volatile uint8_t *factors = (const uint8_t[]){1, 1, 0};
 static useconds_t added_us;
 
 __attribute__((constructor)) static void map_factors(void)
@@ -31,7 +31,7 @@ __attribute__((constructor)) static void map_factors(void)
     }
     const char *path = getenv("SLOW_DISK");
     int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    void *map = mmap(NULL, 2, PROT_READ, MAP_SHARED, fd, 0);
+    void *map = mmap(NULL, 3, PROT_READ, MAP_SHARED, fd, 0);
     if (map == MAP_FAILED) {
         abort();
     }
@@ -46,6 +46,11 @@ static int64_t now_us(void)
     return t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
+static useconds_t all_added_us(void)
+{
+    return added_us + factors[ADDED] * 100000U;
+}
+
 static void delay(int part, int64_t begun_us)
 {
     int error = errno;
@@ -56,8 +61,8 @@ static void delay(int part, int64_t begun_us)
     for (int i = 1; i < factors[part]; i++) {
         usleep((useconds_t)took_us);
     }
-    if (added_us > 0) {
-        usleep(added_us); /* the fsync time that the test injects */
+    if (all_added_us() > 0) {
+        usleep(all_added_us()); /* the fsync time that the test injects */
     }
     errno = error;
 }
@@ -73,7 +78,7 @@ long syscall(long number, ...)
     }
     va_end(arguments);
     /* Asynchronous writes cannot be delayed here. The log falls back to pwritev2. */
-    if (number == SYS_io_submit && (factors[LOG] > 1 || added_us > 0)) {
+    if (number == SYS_io_submit && (factors[LOG] > 1 || all_added_us() > 0)) {
         errno = EAGAIN;
         return -1;
     }

@@ -7,7 +7,7 @@ set(link nd_replica nd_log cb_sys cb_base)
 
 cb_test(test_replica_frame SOURCES test_replica_frame.c LINK ${link})
 foreach(name test_replica test_replica_gone test_replica_guards test_replica_disk test_replica_snapshot
-  test_replica_members test_replica_confirm test_replica_status)
+  test_replica_members test_replica_confirm test_replica_status test_replica_vote)
   cb_test(${name} SOURCES ${name}.c ${fake} LINK ${link} PRIVATE PkgConfig::RAFT)
 endforeach()
 foreach(name test_replica_history test_replica_state_ahead)

@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+"""After the leader's crash, members with slow disks serve the first put within 3 s and ten syncs."""
+
+import time
+
+from cbtest import testing
+from cbtest.cluster import Cluster
+from cbtest.slow_disks import make_slowable, slow
+from cbtest.testing import check, equal, say
+
+
+def fail_over(options, sync_s, slow_members):
+    with make_slowable(Cluster(options, f"{sync_s}-{slow_members}")) as c, c.client(timeout=60) as client:
+        client.put(b"before")
+        c.wait_caught_up()
+        leader = c.leader()
+        for name in [n for n in c.names if n != leader][:slow_members]:
+            slow(c, name, added_s=sync_s)
+        client.put(b"with slow disks")
+        c.kill(leader)
+        began = time.monotonic()
+        client.put(b"after")
+        took = time.monotonic() - began
+        say(f"{slow_members} with syncs of {sync_s} s: the first put took {took:.2f} s")
+        check(took <= 3 + 10 * sync_s, f"the first put took {took:.2f} s")
+        leader = c.leader()
+        term = c.status(leader)["term"]
+        client.put(b"again")
+        if slow_members == 2:  # otherwise the faster member may take over
+            equal(c.status(leader)["term"], term, "the term after another put")
+
+
+def a_leader_is_elected(options):
+    for sync_s in options.syncs:
+        for slow_members in (1, 2):
+            fail_over(options, sync_s, slow_members)
+
+
+if __name__ == "__main__":
+    parser = testing.parser(__doc__)
+    parser.add_argument("--syncs", type=float, nargs="+", default=[0.4, 1, 2.5], help="in seconds")
+    testing.main([a_leader_is_elected], testing.parse(parser))

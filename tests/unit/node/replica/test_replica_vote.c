@@ -1,0 +1,129 @@
+/* Members with slow disks elect a leader and keep it, and no message reveals a term or a vote that
+ * a crash could still erase. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "unit/node/replica/replica_harness.h"
+
+#define SEEDS 20
+
+static struct cluster c;
+static struct member *leader, *one, *other;
+
+static void check_is_stored(void *ctx, raft_id from, const struct raft_message *m)
+{
+    (void)ctx;
+    const struct fake_disk *disk = &c.m[from - 1].node->disk;
+    if (m->type == RAFT_REQUEST_VOTE && !m->request_vote.pre_vote) {
+        assert_int_equal(disk->term, m->request_vote.term);
+        assert_int_equal(disk->vote, from);
+    } else if (m->type == RAFT_REQUEST_VOTE_RESULT && !m->request_vote_result.pre_vote &&
+               m->request_vote_result.vote_granted) {
+        assert_true(disk->term >= m->request_vote_result.term);
+        assert_true(disk->term > m->request_vote_result.term || disk->vote == m->server_id);
+    } else if (m->type == RAFT_APPEND_ENTRIES_RESULT) {
+        assert_true(disk->term >= m->append_entries_result.term);
+    }
+}
+
+static void start(uint64_t seed)
+{
+    cluster_init(&c, seed);
+    fake_world_on_send(c.world, check_is_stored, NULL);
+    leader = cluster_elect(&c);
+    one = cluster_other(&c, leader);
+    other = cluster_other(&c, one);
+    cluster_write(&c, leader, 5);
+    cluster_run_until(&c, 20000, cluster_converged);
+}
+
+static bool has_new_leader(struct cluster *cluster)
+{
+    (void)cluster;
+    return one->view.role == REPLICA_LEADER || other->view.role == REPLICA_LEADER;
+}
+
+static void fail_over(uint64_t seed, unsigned one_ms, unsigned other_ms, bool is_noticed)
+{
+    start(seed);
+    one->node->disk_ms = one_ms;
+    other->node->disk_ms = other_ms;
+    member_crash(leader);
+    for (struct member *m = one; is_noticed && m != leader; m = cluster_other(&c, m)) {
+        fake_node_enter(m->node);
+        replica_link_ended(m->r, leader->node->id);
+        fake_node_leave(m->node);
+    }
+    cluster_run_until(&c, 3000 + 7 * (uint64_t)one_ms, has_new_leader);
+    const struct member *next = one->view.role == REPLICA_LEADER ? one : other;
+    uint64_t term = next->view.term;
+    fake_world_run(c.world, 30000);
+    assert_int_equal(next->view.role, REPLICA_LEADER);
+    assert_int_equal(next->view.term, term);
+    cluster_fini(&c);
+}
+
+static void slow_disks_elect_a_leader_and_keep_it(void **state)
+{
+    (void)state;
+    static const unsigned syncs_ms[] = {400, 1000, 2500};
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        for (size_t i = 0; i < sizeof syncs_ms / sizeof syncs_ms[0]; i++) {
+            fail_over(seed, syncs_ms[i], 1, seed % 2 == 0);
+            fail_over(seed, syncs_ms[i], syncs_ms[i], seed % 2 == 0);
+        }
+    }
+}
+
+static void disks_that_count_as_stalled_elect_a_leader_in_the_end(void **state)
+{
+    (void)state;
+    start(1);
+    one->node->disk_ms = other->node->disk_ms = 2 * CB_DISK_STALLED_MS;
+    member_crash(leader);
+    cluster_run_until(&c, 120000, has_new_leader);
+    cluster_fini(&c);
+}
+
+static void a_voter_whose_disk_hangs_does_not_delay_the_others(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        start(seed);
+        uint64_t term = leader->view.term;
+        one->node->files.is_stalled = true;
+        member_crash(leader);
+        assert_int_equal(member_boot(leader), REPLICA_STARTED);
+        fake_world_run(c.world, 5 * (uint64_t)c.config.election_ms);
+        assert_true(leader->view.role == REPLICA_LEADER || other->view.role == REPLICA_LEADER);
+        assert_int_equal(one->node->disk.term, term);
+        cluster_fini(&c);
+    }
+}
+
+static void a_vote_waits_for_free_disk_space(void **state)
+{
+    (void)state;
+    start(1);
+    one->node->files.is_full = one->node->files.is_vote_shared = true;
+    member_crash(leader);
+    fake_world_run(c.world, 20000);
+    assert_false(has_new_leader(&c));
+    one->node->files.is_full = false;
+    cluster_run_until(&c, 5000, has_new_leader);
+    cluster_fini(&c);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(slow_disks_elect_a_leader_and_keep_it),
+        cmocka_unit_test(disks_that_count_as_stalled_elect_a_leader_in_the_end),
+        cmocka_unit_test(a_voter_whose_disk_hangs_does_not_delay_the_others),
+        cmocka_unit_test(a_vote_waits_for_free_disk_space),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
