@@ -32,11 +32,14 @@ static const char *why_unresolved(const char *address)
 
 static struct doctor_member member_of(const struct ctl_member *m)
 {
+    uint64_t recent_us = ctl_status_value(m, "log_write_recent_us");
 #define COUNTER(name) .name = ctl_status_value(m, #name)
     return (struct doctor_member){
         .unresolved = why_unresolved(m->grpc),
         COUNTER(log_writes),
         COUNTER(log_write_mean_us),
+        .log_write_recent_us =
+            recent_us != 0 ? recent_us : ctl_status_value(m, "log_write_mean_us"),
         COUNTER(descriptors),
         COUNTER(descriptors_limit),
         COUNTER(memory_bytes),

@@ -18,6 +18,7 @@
 struct doctor_member {
     const char *unresolved; /* why its host name has no address here; NULL: it has one */
     uint64_t log_writes, log_write_mean_us;
+    uint64_t log_write_recent_us; /* of 0.5.0 and older: the mean since its start */
     uint64_t descriptors, descriptors_limit;
     uint64_t memory_bytes, memory_limit_bytes;
     uint64_t body_cache;

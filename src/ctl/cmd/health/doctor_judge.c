@@ -336,9 +336,9 @@ judge_disk(const struct visit *v, const struct ctl_member *m, const struct docto
               " MiB",
               m->free / CB_MIB, m->reserve / CB_MIB);
     }
-    if (d->log_writes >= WRITES_MIN && d->log_write_mean_us > WRITE_MAX_US) {
-        found(v, &check_disk_slow, "its mean fsync time since startup is %" PRIu64 " ms",
-              d->log_write_mean_us / 1000);
+    if (d->log_writes >= WRITES_MIN && d->log_write_recent_us > WRITE_MAX_US) {
+        found(v, &check_disk_slow, "its recent fsyncs took %" PRIu64 " ms on average",
+              d->log_write_recent_us / 1000);
     }
     if (d->replaced_bytes > 0) {
         found(v, &check_database_kept,

@@ -36,7 +36,7 @@ static void print_member(FILE *out, const struct ctl_member *m, const struct doc
         fprintf(out, ", disk %" PRIu64 " MiB free", m->free / CB_MIB);
     }
     if (d->log_writes > 0) {
-        fprintf(out, ", fsync %.2f ms", (double)d->log_write_mean_us / 1000);
+        fprintf(out, ", fsync %.2f ms", (double)d->log_write_recent_us / 1000);
     }
     print_shared(out, d->memory_bytes, d->memory_limit_bytes, d->certificate_expires_s);
 }
@@ -112,6 +112,7 @@ static void set_member(json_t *o, const struct ctl_member *m, const struct docto
     set_text(o, "version", m->version);
     set(o, "free_bytes", m->free_known ? json_integer((json_int_t)m->free) : json_null());
     set_known(o, "fsync_mean_us", d->log_write_mean_us);
+    set_known(o, "fsync_recent_us", d->log_write_recent_us);
     set_known(o, "descriptors", d->descriptors);
     set_known(o, "descriptors_limit", d->descriptors_limit);
     set_known(o, "memory_bytes", d->memory_bytes);

@@ -170,9 +170,10 @@ static void resources_on_both_sides_of_their_bounds(void **state)
         const char *findings;
     } cases[] = {
         {{.unresolved = "no such name"}, "n2 unresolved"},
-        {{.log_writes = 100, .log_write_mean_us = 26000}, "n2 disk_slow"},
-        {{.log_writes = 100, .log_write_mean_us = 25000}, ""},
-        {{.log_writes = 3, .log_write_mean_us = 90000}, ""},
+        {{.log_writes = 100, .log_write_recent_us = 26000}, "n2 disk_slow"},
+        {{.log_writes = 100, .log_write_recent_us = 25000}, ""},
+        {{.log_writes = 100, .log_write_mean_us = 90000, .log_write_recent_us = 1000}, ""},
+        {{.log_writes = 3, .log_write_recent_us = 90000}, ""},
         {{.scrub_damaged_segments = 1}, "n2 disk_damaged"},
         {{.replaced_bytes = 1}, "n2 database_kept"},
         {{.descriptors = 80, .descriptors_limit = 100}, "n2 descriptors"},
