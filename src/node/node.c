@@ -576,6 +576,7 @@ static void load_state(struct node *n)
         .stream_can_send = service_stream_can_send,
         .stream_end = service_stream_end,
         .stream_set_reading = service_stream_set_reading,
+        .stream_silent_ns = service_stream_silent_ns,
         .serving = on_serving,
         .led = on_led,
         .differs = on_differs,

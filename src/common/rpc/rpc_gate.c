@@ -107,10 +107,11 @@ void rpc_gate_find_peer(struct rpc_gate *g, grpc_call *call, struct rpc_peer *ou
     const struct rpc_relay *r = find_relay(g, name);
     if (r != NULL) {
         *out = r->peer;
+        out->network_fd = r->tcp_fd;
     } else {
         *out = (struct rpc_peer){.identity = "unknown"};
         bool is_socket = g->tls == NULL && strncmp(name, "fd:", 3) == 0;
-        out->tcp_fd = is_socket ? (int)strtol(name + 3, NULL, 10) : -1;
+        out->tcp_fd = out->network_fd = is_socket ? (int)strtol(name + 3, NULL, 10) : -1;
         if (!is_socket || !cb_listen_peer(out->tcp_fd, out->address)) {
             (void)snprintf(out->address, sizeof out->address, "%s", name);
         }

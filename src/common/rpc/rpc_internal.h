@@ -57,6 +57,7 @@ struct rpc_peer {
     char ns[CB_NAMESPACE_NAME_MAX + 1]; /* that the call is confined to; empty: none */
     struct rpc_io *io;                  /* the thread that serves it */
     int tcp_fd;                         /* gRPC's socket; -1 if it is unknown or a relay's */
+    int network_fd;                     /* the TCP socket, also of a relay; -1 if it is unknown */
     struct rpc_intake *intake;          /* may be NULL; valid during the call's dispatch */
 };
 

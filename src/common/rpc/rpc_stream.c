@@ -492,6 +492,13 @@ struct cb_span rpc_stream_namespace(const struct rpc_stream *s)
     return cb_span_str(s->peer.ns);
 }
 
+/* After the connection has closed, the descriptor may be another's. The stream ends then anyway. */
+uint64_t rpc_stream_silent_ms(const struct rpc_stream *s)
+{
+    struct rpc_tcp_info info;
+    return rpc_tcp_read(s->peer.network_fd, &info) ? info.silent_ms : 0;
+}
+
 void rpc_stream_peer(const struct rpc_stream *s, char out[static CB_ADDRESS_MAX])
 {
     memcpy(out, s->peer.address, CB_ADDRESS_MAX);

@@ -67,6 +67,8 @@ void rpc_stream_cancel(struct rpc_stream *s);
 
 /* Server: the peer's address, for log lines. */
 void rpc_stream_peer(const struct rpc_stream *s, char out[static CB_ADDRESS_MAX]);
+/* Server: returns the time since any byte arrived on the connection, or 0 if that is unknown. */
+uint64_t rpc_stream_silent_ms(const struct rpc_stream *s);
 /* Like rpc_call_namespace, for a server's stream. */
 struct cb_span rpc_stream_namespace(const struct rpc_stream *s);
 

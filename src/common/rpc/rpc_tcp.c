@@ -23,6 +23,7 @@ bool rpc_tcp_read(int fd, struct rpc_tcp_info *out)
         .received = info.tcpi_bytes_received,
         .acked = info.tcpi_bytes_acked,
         .unsent = info.tcpi_notsent_bytes,
+        .silent_ms = info.tcpi_last_data_recv,
         .rtt_us = info.tcpi_rtt,
         .rttvar_us = info.tcpi_rttvar,
     };

@@ -25,6 +25,7 @@ struct rpc_tcp_info {
     uint64_t received;      /* bytes */
     uint64_t acked;         /* bytes that the other end's kernel has */
     uint64_t unsent;        /* bytes that wait for the network */
+    uint64_t silent_ms;     /* since data last arrived */
     uint64_t rtt_us;        /* smoothed */
     uint64_t rttvar_us;
 };

@@ -50,6 +50,11 @@ static struct budget_loan *first_that_fits(const struct budget_lane *lane)
     return lane->lent == 0 || lane->lent + loan->wanted <= lane->limit ? loan : NULL;
 }
 
+bool budget_pool_has_waiting(const struct budget_pool *pool)
+{
+    return pool->small.n_waiting + pool->large.n_waiting > 0;
+}
+
 struct budget_loan *budget_pool_grant(struct budget_pool *pool)
 {
     struct budget_loan *loan = first_that_fits(&pool->small);

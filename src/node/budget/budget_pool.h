@@ -37,6 +37,7 @@ void budget_pool_init(struct budget_pool *pool);
 void budget_pool_limit(struct budget_pool *pool, uint64_t small_bytes, uint64_t large_bytes);
 /* Returns a fair size for a loan whose borrower could use more. It shrinks while others wait. */
 uint64_t budget_pool_portion(const struct budget_pool *pool);
+bool budget_pool_has_waiting(const struct budget_pool *pool);
 /* Grants and returns the next waiting loan that fits, or returns NULL. */
 struct budget_loan *budget_pool_grant(struct budget_pool *pool);
 

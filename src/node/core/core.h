@@ -131,6 +131,7 @@ struct core_env {
     bool (*stream_can_send)(void *data, void *owner);
     void (*stream_end)(void *data, void *owner, enum proposer_end why, const char *text);
     void (*stream_set_reading)(void *data, void *owner, bool on);
+    uint64_t (*stream_silent_ns)(void *data, void *owner);
     void (*serving)(void *data, bool serving);
     /* The leader of `term` is known: the gRPC address of it, this member's own if it is that. */
     void (*led)(void *data, uint64_t term, const char *leader);

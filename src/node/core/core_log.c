@@ -214,6 +214,12 @@ static void stream_end(void *data, void *owner, enum proposer_end why, const cha
     c->env.stream_end(c->env.data, owner, why, text);
 }
 
+static uint64_t stream_silent_ns(void *data, void *owner)
+{
+    const struct core *c = data;
+    return c->env.stream_silent_ns(c->env.data, owner);
+}
+
 static void stream_set_reading(void *data, void *owner, bool on)
 {
     const struct core *c = data;
@@ -320,6 +326,7 @@ void core_log_env(struct core *c, struct proposer_env *out)
         .can_send = stream_can_send,
         .end = stream_end,
         .set_reading = stream_set_reading,
+        .silent_ns = stream_silent_ns,
         .body = body,
         .set_timer = set_timer,
         .serving = on_serving,

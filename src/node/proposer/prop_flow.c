@@ -6,6 +6,9 @@
 /* The budget in equal parts. Each direction has shares, small loans and large loans. */
 enum { PARTS_LARGE = 4, PARTS = 2 * (1 + 1 + PARTS_LARGE) + 1 /* for reads that wait */ };
 
+/* While loans wait, their borrowers are checked this often. */
+#define CHECK_NS (250 * CB_NS_PER_MS)
+
 void proposer_set_session_memory(struct proposer *p, uint64_t bytes)
 {
     struct prop_flow *f = &p->flow;
@@ -21,7 +24,7 @@ void prop_flow_divide(struct proposer *p)
         cb_min(p->flow.part / cb_max(p->session_by_id.len, 1), p->config.session_queue_bytes);
 }
 
-/* A frozen proxy would keep a loan until its session expires, so it gets no new one. */
+/* A frozen proxy would only hold up the others, so it gets no new loan. */
 static bool is_silent(const struct proposer *p, const struct proposer_stream *st)
 {
     return !st->is_paused && prop_boottime(p) >= st->session->heard_ns + PROP_SILENT_NS;
@@ -132,8 +135,7 @@ bool prop_flow_reserve(struct proposer *p, struct proposer_stream *st, size_t le
 
 bool prop_flow_would_wait(const struct proposer *p, size_t len)
 {
-    const struct budget_pool *pool = &p->flow.replies;
-    return len > p->flow.share && pool->small.n_waiting + pool->large.n_waiting > 0;
+    return len > p->flow.share && budget_pool_has_waiting(&p->flow.replies);
 }
 
 void prop_flow_sent(struct proposer *p, struct proposer_stream *st)
@@ -178,6 +180,43 @@ bool prop_flow_grant(struct proposer *p)
         }
     }
     return !cb_list_is_empty(&p->dirty);
+}
+
+/* Queued requests do not count, because they reach the log without the proxy's help. */
+static bool holds_others_up(const struct proposer_stream *st)
+{
+    return (promised_bytes(st) > 0 && budget_loan_is_contended(&st->session->loan)) ||
+           budget_loan_is_contended(&st->flow.loan);
+}
+
+void prop_flow_cancel_stalled(struct proposer *p)
+{
+    if (p->flow.check_ns == 0 || prop_boottime(p) < p->flow.check_ns) {
+        return;
+    }
+    /* If this process has stalled, its full socket buffers may have kept the proxies silent. */
+    bool was_reading = prop_boottime(p) < p->flow.check_ns + CHECK_NS;
+    p->flow.check_ns = 0;
+    CB_LIST_FOREACH_SAFE(it, tmp, &p->streams)
+    {
+        struct proposer_stream *st = CB_CONTAINER(it, struct proposer_stream, link);
+        if (was_reading && holds_others_up(st) &&
+            p->env.silent_ns(p->env.data, st->owner) >= PROP_SILENT_NS) {
+            prop_stream_end(p, st, PROPOSER_END_STALLED,
+                            "the proxy stopped sending, and others wait for its memory");
+        }
+    }
+}
+
+uint64_t prop_flow_next_ns(struct proposer *p)
+{
+    struct prop_flow *f = &p->flow;
+    if (!budget_pool_has_waiting(&f->requests) && !budget_pool_has_waiting(&f->replies)) {
+        f->check_ns = 0;
+        return JSM_NEVER;
+    }
+    f->check_ns = f->check_ns != 0 ? f->check_ns : prop_boottime(p) + CHECK_NS;
+    return f->check_ns;
 }
 
 void prop_flow_closed(struct proposer *p, struct proposer_stream *st, struct prop_session *session)

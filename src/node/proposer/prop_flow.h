@@ -16,6 +16,10 @@
 void prop_flow_divide(struct proposer *p);
 /* Grants the loans that now fit, and marks their streams. Returns true if any stream is marked. */
 bool prop_flow_grant(struct proposer *p);
+/* While loans wait, cancels the streams of the silent proxies that they wait for. */
+void prop_flow_cancel_stalled(struct proposer *p);
+/* Returns the CLOCK_BOOTTIME at which to call that function again, or JSM_NEVER. */
+uint64_t prop_flow_next_ns(struct proposer *p);
 /* Repays the loans of a stream that is closing and has already left `session`, if it had one. */
 void prop_flow_closed(struct proposer *p, struct proposer_stream *st, struct prop_session *session);
 

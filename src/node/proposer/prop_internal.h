@@ -64,6 +64,7 @@ struct prop_flow {
     uint64_t part;        /* of the budget */
     uint64_t share;       /* of each session, in each direction */
     uint64_t n_reads;     /* of all streams */
+    uint64_t check_ns;    /* CLOCK_BOOTTIME of the next search for stalled borrowers; 0: none */
     size_t message_bytes; /* of the replies in the message being built, roughly */
 };
 

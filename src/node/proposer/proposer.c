@@ -1,5 +1,6 @@
 #include "node/proposer/proposer.h"
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "node/proposer/prop_flow.h"
 
@@ -233,7 +234,7 @@ void proposer_applied(struct proposer *p, const struct entry_header *header, boo
 
 static void set_timer(struct proposer *p)
 {
-    uint64_t at = prop_batch_next_ns(p);
+    uint64_t at = cb_min(prop_batch_next_ns(p), prop_flow_next_ns(p));
     if (at != p->timer_ns) {
         p->timer_ns = at;
         p->env.set_timer(p->env.data, at);
@@ -248,6 +249,7 @@ void proposer_turn(struct proposer *p)
     prop_pace_heard(&p->pace, p->n_senders);
     p->n_senders = 0;
     p->turn++;
+    prop_flow_cancel_stalled(p);
     prop_batch_run(p);
     while (prop_flow_grant(p)) {
         struct cb_list *it = cb_list_first(&p->dirty);

@@ -45,6 +45,7 @@ enum proposer_end {
     PROPOSER_END_INVALID,    /* what it sent breaks the protocol */
     PROPOSER_END_VERSION,    /* it speaks another version of the protocol */
     PROPOSER_END_FULL,       /* CB_SESSIONS_MAX */
+    PROPOSER_END_STALLED,    /* its proxy is silent, and others wait for the memory that it has */
 };
 
 enum proposer_log {
@@ -98,6 +99,8 @@ struct proposer_env {
     void (*end)(void *data, void *owner, enum proposer_end why, const char *text);
     /* While off, no message is delivered, except at the end of the stream. */
     void (*set_reading)(void *data, void *owner, bool on);
+    /* Returns the time since any byte arrived on the stream's connection, or 0 if unknown. */
+    uint64_t (*silent_ns)(void *data, void *owner);
     /* `*out` is set when it is HERE. */
     enum proposer_body (*body)(void *data,
                                const struct proposer_body_ask *ask,

@@ -83,5 +83,6 @@ void service_stream_send(void *data, void *owner, const struct wire_to_proxy *me
 bool service_stream_can_send(void *data, void *owner);
 void service_stream_end(void *data, void *owner, enum proposer_end why, const char *text);
 void service_stream_set_reading(void *data, void *owner, bool on);
+uint64_t service_stream_silent_ns(void *data, void *owner);
 
 #endif

@@ -19,6 +19,7 @@ static enum rpc_code code_of(enum proposer_end why)
         return RPC_FAILED_PRECONDITION;
     case PROPOSER_END_REPLACED:
     case PROPOSER_END_LEFT:
+    case PROPOSER_END_STALLED:
         return RPC_ABORTED;
     case PROPOSER_END_INVALID:
         return RPC_INVALID_ARGUMENT;
@@ -35,8 +36,9 @@ void service_stream_end(void *data, void *owner, enum proposer_end why, const ch
     (void)data;
     struct stream *s = owner;
     s->st = NULL;
-    if (s->sent_bytes > CB_STREAM_MESSAGE_SOFT && !rpc_stream_can_send(s->rpc)) {
-        /* A status would wait behind that message, whose memory the proposer now lends again. */
+    if (why == PROPOSER_END_STALLED ||
+        (s->sent_bytes > CB_STREAM_MESSAGE_SOFT && !rpc_stream_can_send(s->rpc))) {
+        /* A status would wait behind a message whose memory the proposer now lends again. */
         rpc_stream_cancel(s->rpc);
     } else if (why == PROPOSER_END_NOT_LEADER) {
         const char *leader = text[0] != '\0' ? text : NULL;
@@ -76,6 +78,12 @@ void service_stream_set_reading(void *data, void *owner, bool on)
     } else {
         rpc_stream_pause_reading(s->rpc);
     }
+}
+
+uint64_t service_stream_silent_ns(void *data, void *owner)
+{
+    (void)data;
+    return rpc_stream_silent_ms(((struct stream *)owner)->rpc) * CB_NS_PER_MS;
 }
 
 static void forget(struct stream *s)

@@ -150,7 +150,7 @@ static void who_stores_no_entries_has_no_room(void **state)
 {
     struct core_rig *r = *state;
     lead(r);
-    loads[1].disk_delay_ms = HEALTH_STALLED_MS;
+    loads[1].disk_delay_ms = CB_DISK_STALLED_MS;
     assert_false(is_short_after(r, 10));
     said[3] = 0;
     assert_true(is_short_after(r, 2));

@@ -75,6 +75,12 @@ static void end(void *data, void *owner, enum proposer_end why, const char *text
     s->st = NULL;
 }
 
+static uint64_t silent_ns(void *data, void *owner)
+{
+    (void)data;
+    return ((const struct desk_stream *)owner)->silent_ns;
+}
+
 static void set_reading(void *data, void *owner, bool on)
 {
     (void)data;
@@ -189,6 +195,7 @@ static void make_proposer(struct desk *d)
                                      .can_send = can_send,
                                      .end = end,
                                      .set_reading = set_reading,
+                                     .silent_ns = silent_ns,
                                      .body = body,
                                      .set_timer = set_timer,
                                      .serving = serving,

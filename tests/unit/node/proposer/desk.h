@@ -25,6 +25,7 @@ struct desk_stream {
     bool is_busy;
     bool is_reading;
     bool has_ended;
+    uint64_t silent_ns; /* as its connection reports */
     enum proposer_end why;
     char text[400];
     struct desk_message got[DESK_MESSAGES_MAX];

@@ -176,6 +176,68 @@ static void a_large_peek_waits_until_a_frozen_stream_closes(void **state)
     assert_int_equal(desk_find_read(&b, 1)->body.len, JOB - 100);
 }
 
+/* Lets time pass in steps, as in a process that runs. Only `a` may be silent. */
+static void wait_ms(unsigned ms, bool is_a_silent)
+{
+    for (unsigned i = 0; i < ms / 50; i++) {
+        a.silent_ns = is_a_silent ? a.silent_ns + 50 * CB_NS_PER_MS : 0;
+        desk_advance(&d, 50 * CB_NS_PER_MS);
+        desk_apply_all(&d);
+    }
+}
+
+static void a_silent_borrower_loses_its_stream_but_not_its_session(void **state)
+{
+    (void)state;
+    uint64_t session = a.got[0].m.attached.session;
+    assert_true(offer(&a));
+    wait_ms(2000, true);
+    assert_false(offer(&b));
+    wait_ms(900, true);
+    assert_false(a.has_ended);
+    wait_ms(400, true);
+    assert_true(a.has_ended);
+    assert_int_equal(a.why, PROPOSER_END_STALLED);
+    assert_int_equal(desk_last(&b)->allowed_bytes, JOB);
+    desk_close(&d, &a);
+    desk_attach(&d, &a, "a", 1, session, 0);
+    desk_apply_all(&d);
+    assert_int_equal(a.got[0].m.attached.session, session);
+}
+
+static void a_silent_reader_of_a_large_result_loses_its_stream(void **state)
+{
+    (void)state;
+    block_replies();
+    wait_ms(4000, true);
+    assert_false(a.has_ended); /* nobody waits yet */
+    reserve(&b);
+    wait_ms(300, true);
+    assert_true(a.has_ended);
+    assert_int_equal(desk_count_results(&b), 1);
+}
+
+static void a_slow_borrower_keeps_its_stream(void **state)
+{
+    (void)state;
+    assert_true(offer(&a));
+    for (int i = 0; i < 10; i++) {
+        assert_false(offer(&b));
+        wait_ms(1000, false);
+    }
+    assert_false(a.has_ended);
+}
+
+static void a_stall_of_the_leader_is_not_held_against_a_borrower(void **state)
+{
+    (void)state;
+    assert_true(offer(&a));
+    assert_false(offer(&b));
+    a.silent_ns = 5 * CB_NS_PER_S;
+    desk_advance(&d, a.silent_ns);
+    assert_false(a.has_ended);
+}
+
 static void waiting_reads_pause_the_stream_that_has_them(void **state)
 {
     (void)state;
@@ -202,6 +264,10 @@ int main(void)
         TEST(an_older_proxy_is_not_read_while_others_need_its_memory),
         TEST(a_large_result_waits_until_the_previous_one_is_sent),
         TEST(a_large_peek_waits_until_a_frozen_stream_closes),
+        TEST(a_silent_borrower_loses_its_stream_but_not_its_session),
+        TEST(a_silent_reader_of_a_large_result_loses_its_stream),
+        TEST(a_slow_borrower_keeps_its_stream),
+        TEST(a_stall_of_the_leader_is_not_held_against_a_borrower),
         TEST(waiting_reads_pause_the_stream_that_has_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

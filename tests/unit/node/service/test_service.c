@@ -167,6 +167,7 @@ static int setup(void **state)
                                      .can_send = service_stream_can_send,
                                      .end = service_stream_end,
                                      .set_reading = service_stream_set_reading,
+                                     .silent_ns = service_stream_silent_ns,
                                      .body = no_body,
                                      .set_timer = set_timer,
                                      .serving = serving,
