@@ -48,8 +48,6 @@ void wire_to_proxy_clear(struct wire_to_proxy *m)
     m->n_results = 0;
     m->n_reads = 0;
     m->n_tubes = 0;
-    m->is_moving = false;
-    m->heard_ns = 0;
 }
 
 void wire_to_proxy_fini(struct wire_to_proxy *m)

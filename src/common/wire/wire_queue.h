@@ -33,7 +33,8 @@
 
 #define WIRE_PROTOCOL_VERSION 1
 /* Of it: what a node tells that it understands. */
-#define WIRE_PROTOCOL_REVISION 2
+#define WIRE_PROTOCOL_REVISION 3
+#define WIRE_REVISION_HELD_JOBS 3 /* the first one with WIRE_READ_HELD_JOBS */
 
 struct wire_arena;
 
@@ -65,6 +66,7 @@ enum wire_read_kind {
     WIRE_READ_RESERVE,
     WIRE_READ_SOURCE,
     WIRE_READ_SET_TUBES,
+    WIRE_READ_HELD_JOBS,
     WIRE_READ_END
 };
 
@@ -225,6 +227,7 @@ struct wire_read_result {
     bool more;
     uint64_t size;
     uint64_t ids_from, ids_below; /* WIRE_READ_SOURCE */
+    uint64_t held_jobs;           /* WIRE_READ_HELD_JOBS */
     enum wire_stats_kind stats_kind;
     union {
         struct wire_stats all;
@@ -256,10 +259,6 @@ struct wire_to_proxy {
     struct cb_span *tubes; /* of all reads; decode only */
     uint32_t n_tubes, cap_tubes;
     struct wire_arena *arena; /* decode only */
-    /* Not of the message, but of its way; whoever receives it may know. */
-    bool is_moving;    /* there is no message, but bytes of one travel, in either direction */
-    uint64_t heard_ns; /* CLOCK_BOOTTIME at which the newest message was sent that is known to have
-                          arrived; 0: none is */
 };
 
 /* A zeroed message is an empty one; _fini frees its arrays, so it is not for a message whose arrays

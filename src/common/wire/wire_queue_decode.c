@@ -311,6 +311,7 @@ static enum wire_error add_read_result(struct wire_to_proxy *m, const Coolbeans_
     r->more = p->more != 0;
     r->size = p->size;
     r->ids_from = p->ids_from;
+    r->held_jobs = p->held_jobs;
     r->ids_below = p->ids_below;
     if (r->body.len > CB_JOB_SIZE_MAX) {
         return WIRE_BAD_LENGTH;

@@ -279,6 +279,7 @@ static Coolbeans__V1__ReadResult *make_read_result(struct wire_arena *a,
         .more = from->more,
         .size = from->size,
         .ids_from = from->ids_from,
+        .held_jobs = from->held_jobs,
         .ids_below = from->ids_below,
     };
     for (uint32_t i = 0; i < from->n_tubes; i++) {

@@ -294,6 +294,8 @@ bool jsm_read_tube(const struct jsm *m, struct cb_span name, struct jsm_tube_vie
 bool jsm_read_job(const struct jsm *m, uint64_t id, struct jsm_job_view *out);
 /* Returns true if the reservation of a RESERVED still holds. */
 bool jsm_read_is_held(const struct jsm *m, uint64_t session, const struct jsm_result *grant);
+/* Returns the number of jobs that the connection has reserved. */
+uint64_t jsm_read_held_jobs(const struct jsm *m, uint64_t session, uint64_t conn);
 /* For the reads below a connection that the machine does not know is one that has asked for nothing
  * yet: it uses and watches the tube default. */
 

@@ -327,7 +327,8 @@ static void count(struct proposer *p, const struct prop_read *r)
 {
     p->counters.reads++;
     p->counters.reads_unlogged += r->batch > p->applied_batch;
-    if (r->kind != WIRE_READ_RESERVE && r->kind != WIRE_READ_SOURCE) {
+    if (r->kind != WIRE_READ_RESERVE && r->kind != WIRE_READ_SOURCE &&
+        r->kind != WIRE_READ_HELD_JOBS) {
         prop_batch_count_in(p, counter_of[r->kind], 1);
     }
 }
@@ -376,6 +377,10 @@ size_t prop_read_answer(struct proposer *p, struct proposer_stream *st, const st
         break;
     case WIRE_READ_SOURCE:
         answer_source(p, r, out);
+        break;
+    case WIRE_READ_HELD_JOBS:
+        out->found = true;
+        out->held_jobs = jsm_read_held_jobs(p->machine, st->session->id, r->conn);
         break;
     case WIRE_READ_SET_TUBES:
     case WIRE_READ_END:

@@ -175,7 +175,8 @@ static bool observes_notes(const struct prop_session *s, const struct wire_read 
         return w->conn <= s->last_noted_conn;
     }
     return w->kind != WIRE_READ_RESERVE && w->kind != WIRE_READ_PEEK &&
-           w->kind != WIRE_READ_STATS_JOB && w->kind != WIRE_READ_SOURCE;
+           w->kind != WIRE_READ_STATS_JOB && w->kind != WIRE_READ_SOURCE &&
+           w->kind != WIRE_READ_HELD_JOBS;
 }
 
 static bool take_read(struct proposer *p, struct proposer_stream *st, const struct wire_read *w)

@@ -40,6 +40,12 @@ static void stream_message(void *ctx, uint32_t node, const struct wire_to_proxy 
     engine_stream_message(p->engine, node, m, now(p));
 }
 
+static void stream_progress(void *ctx, uint32_t node)
+{
+    struct proxy_cluster *p = ctx;
+    engine_stream_progress(p->engine, node, now(p));
+}
+
 static void stream_garbage(void *ctx, uint32_t node, const char *why)
 {
     struct proxy_cluster *p = ctx;
@@ -205,6 +211,7 @@ static void create_upstream(struct proxy_cluster *p, struct rpc *rpc)
     const struct upstream_callbacks callbacks = {
         .ctx = p,
         .message = stream_message,
+        .progress = stream_progress,
         .garbage = stream_garbage,
         .writable = stream_writable,
         .closed = stream_closed,

@@ -30,6 +30,7 @@ engine_create(const struct engine_config *config, const struct engine_ops *ops, 
     struct engine *e = cb_calloc(1, sizeof *e);
     e->ops = *ops;
     e->now_ns = now_ns;
+    e->jobs_check_ns = ENGINE_NEVER;
     copy_config(e, config);
     cb_rng_init(&e->rng, config->seed);
     cb_list_init(&e->clients);
@@ -103,10 +104,14 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
     cb_buf_clear(&e->refused_namespaces);
     cb_buf_append(&e->refused_namespaces, m->refused_namespaces.ptr, m->refused_namespaces.len);
     e->link.window = m->window != 0 ? m->window : e->link.window;
-    e->link.allowed_bytes = m->is_moving ? e->link.allowed_bytes : m->allowed_bytes;
+    e->link.allowed_bytes = m->allowed_bytes;
+    bool had_notes = e->has_notes;
     e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
     e->has_receipts |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_TRACKED].level;
     e->has_level_7 |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_LATE].level;
+    if (e->has_notes && !had_notes) {
+        engine_conns_announce(e);
+    }
     engine_fence(e); /* before anything is answered */
     if (!engine_take_results(e, m) || !engine_take_applied(e, m->applied_request)) {
         return false;
@@ -192,6 +197,7 @@ void engine_tick(struct engine *e, uint64_t now_ns)
     }
     engine_namespaces_tick(e);
     engine_receipts_tick(e);
+    engine_jobs_tick(e);
     engine_cluster_tick(e);
     engine_history_tick(e);
     engine_watch_tick(e);
@@ -203,7 +209,7 @@ uint64_t engine_wake_ns(const struct engine *e)
     if (e->is_superseded) {
         return ENGINE_NEVER;
     }
-    uint64_t wake = engine_link_wake_ns(e);
+    uint64_t wake = cb_min(engine_link_wake_ns(e), e->jobs_check_ns);
     uint64_t watch = engine_watch_wake_ns(e);
     wake = watch < wake ? watch : wake;
     uint64_t choice = engine_cluster_wake_ns(e);

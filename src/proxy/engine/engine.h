@@ -158,6 +158,8 @@ void engine_stream_message(struct engine *e,
                            uint32_t node,
                            const struct wire_to_proxy *m,
                            uint64_t now_ns);
+/* Data has moved on the stream, in either direction, so a late confirmation may be behind it. */
+void engine_stream_progress(struct engine *e, uint32_t node, uint64_t now_ns);
 /* What was received is not a message. */
 void engine_stream_garbage(struct engine *e, uint32_t node, uint64_t now_ns);
 /* `text` is the status message of the stream; `leader` is the hint, or NULL. */

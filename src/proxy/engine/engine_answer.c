@@ -248,7 +248,7 @@ void engine_answer_result(struct engine_client *c,
     cb_buf_fini(&tube);
     if (r->outcome == WIRE_RESERVED) {
         engine_conn_reserves(c); /* by its id, too */
-        engine_client_holds(c, r->id);
+        engine_jobs_add(c, r->id);
         engine_grant_keep(c, r);
     }
     if (s->op == BS_OP_RESERVE || s->op == BS_OP_RESERVE_WITH_TIMEOUT) {

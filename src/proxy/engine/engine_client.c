@@ -190,6 +190,7 @@ void engine_client_run(struct engine_client *c)
     if (c->closing) {
         return;
     }
+    engine_jobs_check(c);
     struct cb_span in = cb_buf_span(&c->in);
     size_t before = in.len;
     take_all(c, &in);
@@ -253,6 +254,7 @@ struct engine_client *engine_client_add(struct engine *e, void *user, uint64_t c
     cb_list_init(&c->blocked);
     cb_list_init(&c->scope.waiting);
     cb_list_init(&c->slots);
+    cb_list_init(&c->jobs.all);
     cb_list_init(&c->receipts.linger);
     cb_list_init(&c->receipts.unconfirmed);
     bs_parser_init(&c->parser, e->config.job_size_max);
@@ -331,6 +333,7 @@ void engine_client_gone(struct engine_client *c, uint64_t now_ns)
         engine_client_unlimit(c);
     }
     engine_receipt_fini(c);
+    engine_jobs_fini(c);
     cb_buf_fini(&c->out);
     bs_parser_fini(&c->parser);
     cb_free(c->tubes.text);

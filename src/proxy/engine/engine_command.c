@@ -162,7 +162,7 @@ static void delete_early(struct engine_client *c, const struct bs_command *comma
 {
     const struct cb_command request = request_of(c, command);
     engine_request_early(c, &request);
-    engine_client_lets_go(c, command->id);
+    engine_jobs_remove(c, command->id);
     answer_word(c, BS_OP_DELETE, BS_REPLY_DELETED);
 }
 
@@ -185,7 +185,7 @@ static void take_request(struct engine_client *c, struct bs_command *command)
     }
     if (command->op == BS_OP_DELETE || command->op == BS_OP_DELETE_HERE ||
         command->op == BS_OP_RELEASE || command->op == BS_OP_BURY) {
-        engine_client_lets_go(c, command->id);
+        engine_jobs_remove(c, command->id);
     }
     if (command->op == BS_OP_RESERVE || command->op == BS_OP_RESERVE_WITH_TIMEOUT) {
         c->waits = true;
@@ -220,10 +220,9 @@ take_read(struct engine_client *c, const struct bs_command *command, enum wire_r
     return s;
 }
 
-void engine_command_note_tubes(struct engine_client *c)
+void engine_command_read_unasked(struct engine_client *c, enum wire_read_kind kind)
 {
-    engine_conn_noted(c);
-    (void)take_read(c, &(struct bs_command){.op = BS_OP_NONE}, WIRE_READ_SET_TUBES);
+    (void)take_read(c, &(struct bs_command){.op = BS_OP_NONE}, kind);
 }
 
 static void take_tube_command(struct engine_client *c, struct bs_command *command)

@@ -2,19 +2,57 @@
  * the others the leader is told how many there are, so that stats count them: one that only looks,
  * or that comes and goes as a load balancer's does, makes no entry in the log. A node of the first
  * release cannot be told so, and learns of each connection at once. */
+#include "common/base/cb_math.h"
 #include "proxy/engine/engine_internal.h"
 
+static void mark_logged(struct engine *e, uint64_t request, enum engine_logs what)
+{
+    e->conns_changed = true;
+    if (request >= e->queue.first && request < engine_queue_next(&e->queue)) {
+        engine_queue_get(&e->queue, request)->logs |= (uint8_t)what;
+    }
+}
+
+/* To be called after the request or with the note that opens the connection. */
 static void set_known(struct engine_client *c)
 {
-    c->engine->conns.unopened -= !c->is_known;
-    c->engine->conns_changed |= !c->is_known;
-    c->is_known = true;
+    if (!c->is_known) {
+        c->is_known = true;
+        c->engine->conns.unopened--;
+        mark_logged(c->engine, c->last_request, ENGINE_LOGS_OPEN);
+    }
 }
 
 static void make_known(struct engine_client *c)
 {
-    set_known(c);
     (void)engine_request_op(c, CB_OP_CONN_OPEN);
+    set_known(c);
+}
+
+struct wire_conns engine_conns_as_sent(const struct engine *e)
+{
+    struct wire_conns conns = e->conns;
+    conns.after = e->link.next_send - 1;
+    for (uint64_t n = e->link.next_send; n < engine_queue_next(&e->queue); n++) {
+        uint8_t logs = engine_queue_get(&e->queue, n)->logs;
+        conns.unopened += (logs & ENGINE_LOGS_OPEN) != 0;
+        conns.passed += (logs & ENGINE_LOGS_PASSED) != 0;
+        conns.workers += (logs & ENGINE_LOGS_WORKER) != 0;
+    }
+    return conns;
+}
+
+void engine_conns_announce(struct engine *e)
+{
+    uint64_t first = cb_max(e->queue.first, e->last_sent + 1);
+    for (uint64_t n = first; n < engine_queue_next(&e->queue); n++) {
+        const struct cb_command *command = &engine_queue_get(&e->queue, n)->wire.command;
+        struct engine_client *c =
+            command->op == CB_OP_CONN_OPEN ? cb_map_get(&e->by_conn, command->conn) : NULL;
+        if (c != NULL) {
+            engine_tubes_replace_open(c, n);
+        }
+    }
 }
 
 void engine_conn_noted(struct engine_client *c)
@@ -46,11 +84,10 @@ void engine_conn_begin(struct engine_client *c)
 static void tell_passed(struct engine *e)
 {
     struct cb_command command = {.op = CB_OP_CONN_OPEN, .conn = e->passed_conn};
-    (void)engine_queue_add(&e->queue, &command, NULL);
+    mark_logged(e, engine_queue_add(&e->queue, &command, NULL), ENGINE_LOGS_PASSED);
     command.op = CB_OP_CONN_CLOSE;
     (void)engine_queue_add(&e->queue, &command, NULL);
     e->conns.passed--;
-    e->conns_changed = true;
 }
 
 void engine_conn_asks(struct engine_client *c)
@@ -58,8 +95,8 @@ void engine_conn_asks(struct engine_client *c)
     engine_conns_tell_closed(c->engine);
     if (c->engine->has_notes && !c->tubes.is_untracked &&
         (c->tubes.is_dirty || !c->tubes.is_announced)) {
-        set_known(c);
         engine_tubes_request(c);
+        set_known(c);
         c->tubes.is_dirty = false;
     } else if (!c->is_known) {
         make_known(c);
@@ -154,7 +191,7 @@ void engine_conn_reserves(struct engine_client *c)
     if (c->looks_for_jobs) {
         c->looks_for_jobs = false;
         c->engine->conns.workers--;
-        c->engine->conns_changed = true;
+        mark_logged(c->engine, c->last_request, ENGINE_LOGS_WORKER);
     }
 }
 
@@ -180,6 +217,8 @@ void engine_conns_attached(struct engine *e, uint32_t revision)
         r->wire.after = r->client->last_request; /* it may have got a request just now */
         if (r->wire.kind == WIRE_READ_RESERVE && revision == 0) {
             engine_read_to_request(r);
+        } else if (r->wire.kind == WIRE_READ_HELD_JOBS && revision < WIRE_REVISION_HELD_JOBS) {
+            engine_answer_nothing(r->client, r->slot); /* engine_jobs_tick resumes the client */
         }
     }
 }

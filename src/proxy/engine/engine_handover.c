@@ -21,36 +21,7 @@
 /* Added to the layout while puts are refused. 0.2.0 then takes over no client. */
 #define DRAINING UINT32_C(0x80000000)
 
-/* ---- who holds a job ---- */
-
-void engine_client_holds(struct engine_client *c, uint64_t job)
-{
-    engine_client_lets_go(c, job); /* it may have had the same one until its ttr ran out */
-    if (c->n_jobs < ENGINE_JOBS_TRACKED) {
-        c->jobs[c->n_jobs++] = job;
-    } else {
-        c->may_hold_more = true;
-    }
-}
-
-bool engine_client_may_hold(const struct engine_client *c, uint64_t job)
-{
-    for (uint32_t i = 0; i < c->n_jobs; i++) {
-        if (c->jobs[i] == job) {
-            return true;
-        }
-    }
-    return c->may_hold_more;
-}
-
-void engine_client_lets_go(struct engine_client *c, uint64_t job)
-{
-    for (uint32_t i = 0; i < c->n_jobs; i++) {
-        if (c->jobs[i] == job) {
-            c->jobs[i] = c->jobs[--c->n_jobs];
-        }
-    }
-}
+/* ---- draining ---- */
 
 bool engine_client_is_idle(const struct engine_client *c)
 {
@@ -67,11 +38,6 @@ bool engine_client_is_between_commands(const struct engine_client *c)
     return !awaits && !speaks;
 }
 
-bool engine_client_has_job(const struct engine_client *c)
-{
-    return c->n_jobs > 0 || c->may_hold_more;
-}
-
 bool engine_client_only_waits(const struct engine_client *c)
 {
     return c->waits && c->n_slots == 1 && c->ahead.left == 0 && c->out_pending == 0 &&
@@ -80,9 +46,8 @@ bool engine_client_only_waits(const struct engine_client *c)
 
 void engine_client_withhold_jobs(struct engine_client *c, uint64_t now_ns)
 {
-    c->engine->now_ns = now_ns;
     c->gets_no_jobs = true;
-    engine_client_run(c);
+    engine_client_watch_jobs(c, now_ns);
 }
 
 void engine_client_drain(struct engine_client *c, uint64_t now_ns)
@@ -243,7 +208,7 @@ static const size_t client_flags[] = {
     offsetof(struct engine_client, finishing), offsetof(struct engine_client, closing),
     offsetof(struct engine_client, put_open),  offsetof(struct engine_client, is_known),
     offsetof(struct engine_client, is_worker), offsetof(struct engine_client, looks_for_jobs),
-    offsetof(struct engine_client, is_unused), offsetof(struct engine_client, may_hold_more),
+    offsetof(struct engine_client, is_unused),
 };
 #define N_FLAGS (sizeof client_flags / sizeof client_flags[0])
 
@@ -254,12 +219,10 @@ void engine_client_save(const struct engine_client *c, struct cb_span unwritten,
     for (size_t i = 0; i < N_FLAGS; i++) {
         cb_put_u8(out, *(const bool *)((const char *)c + client_flags[i]));
     }
+    cb_put_u8(out, engine_jobs_has_unsaved(c));
     cb_put_varint(out, c->put_line_ns);
     cb_put_varint(out, c->last_request);
-    cb_put_varint(out, c->n_jobs);
-    for (uint32_t i = 0; i < c->n_jobs; i++) {
-        cb_put_varint(out, c->jobs[i]);
-    }
+    engine_jobs_save(c, out);
     cb_put_varint(out,
                   reserve != NULL ? CB_CONTAINER(reserve, struct engine_slot, link)->request : 0);
     cb_put_bytes(out, cb_buf_span(&c->in));
@@ -315,12 +278,10 @@ static void read_client(struct engine_client *c, struct cb_reader *in)
     for (size_t i = 0; i < N_FLAGS; i++) {
         *(bool *)((char *)c + client_flags[i]) = cb_get_u8(in) != 0;
     }
+    bool has_unknown_jobs = cb_get_u8(in) != 0;
     c->put_line_ns = cb_get_varint(in);
     c->last_request = cb_get_varint(in);
-    c->n_jobs = (uint8_t)cb_get_varint_max(in, ENGINE_JOBS_TRACKED);
-    for (uint32_t i = 0; i < c->n_jobs; i++) {
-        c->jobs[i] = cb_get_varint(in);
-    }
+    engine_jobs_restore(c, has_unknown_jobs, in);
     uint64_t reserve = cb_get_varint_max(in, c->closing ? 0 : last_request);
     if (reserve != 0) { /* with or without a timeout: that is the cluster's to keep */
         struct engine_slot *s = engine_slot_add(c, ENGINE_SLOT_REQUEST, BS_OP_RESERVE);

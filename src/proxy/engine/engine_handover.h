@@ -21,6 +21,9 @@ bool engine_client_is_idle(const struct engine_client *c);
 bool engine_client_is_between_commands(const struct engine_client *c);
 /* Returns whether the client may have a job reserved. */
 bool engine_client_has_job(const struct engine_client *c);
+/* Makes engine_client_has_job notice, within about half a second, that all of the client's
+ * reservations have expired. The callback client_output is then called. */
+void engine_client_watch_jobs(struct engine_client *c, uint64_t now_ns);
 /* Returns whether the client has no job, and a reserve is its only unanswered command. */
 bool engine_client_only_waits(const struct engine_client *c);
 

@@ -8,13 +8,16 @@
 #include "common/base/cb_map.h"
 #include "common/base/cb_rng.h"
 #include "proxy/engine/engine.h"
+#include "proxy/engine/engine_jobs.h"
 #include "proxy/engine/engine_report.h"
 #include "proxy/protocol/bs_parse.h"
 #include "proxy/protocol/bs_reply.h"
 
 #define ENGINE_NEVER UINT64_MAX
 #define ENGINE_CLOSED_MAX 1024
-#define ENGINE_JOBS_TRACKED 4 /* nearly all workers hold one job at a time */
+
+/* What a request takes out of engine.conns, because the log then counts it. */
+enum engine_logs { ENGINE_LOGS_OPEN = 1, ENGINE_LOGS_PASSED = 2, ENGINE_LOGS_WORKER = 4 };
 
 /* A numbered request that is not known to be applied: it may have to be sent again. */
 struct engine_request {
@@ -22,6 +25,7 @@ struct engine_request {
     struct cb_buf bytes;
     uint64_t taken_ns; /* from its client; 0 if it has none */
     uint32_t tag;      /* 0 until it has been the last request of a message */
+    uint8_t logs;      /* bits of enum engine_logs */
 
     uint8_t name[];
 };
@@ -178,10 +182,7 @@ struct engine_client {
     struct cb_buf in;    /* not yet parsed */
     struct cb_buf out;
     struct bs_parser parser;
-    /* What it has reserved and not given up, so that a proxy which drains can wait for that. */
-    uint64_t jobs[ENGINE_JOBS_TRACKED];
-    uint8_t n_jobs;
-    bool may_hold_more;
+    struct engine_jobs jobs;
 };
 
 enum engine_link_state {
@@ -207,6 +208,7 @@ struct engine_link {
     uint32_t window;        /* unconfirmed messages that the leader allows; 0: it has set none */
     uint64_t probe_seq;     /* the message whose confirmation is awaited for the lease; 0: none */
     uint64_t probe_ns;
+    uint64_t progress_ns;        /* when data last moved on an attached stream */
     uint64_t confirmed_ns;       /* when the last confirmed probe was sent */
     uint64_t next_send;          /* number of the request to send next */
     uint64_t last_close;         /* the last request that reports the end of a client's input */
@@ -313,7 +315,8 @@ struct engine {
     struct cb_buf received_jobs; /* the ids of the latest puts whose replies were received */
     struct cb_list lingering;    /* clients whose close waits for the fate of their replies */
     uint64_t linger_poll_ns;
-    uint64_t crash_ns; /* when a worker last disconnected with a job; 0: none has */
+    uint64_t jobs_check_ns; /* see engine_jobs.c */
+    uint64_t crash_ns;      /* when a worker last disconnected with a job; 0: none has */
     /* A clock that stops while the proxy stalls, and the time of its last update. */
     uint64_t running_ns, ticked_ns;
     uint64_t crash_until_ns; /* on that clock: when that worker's other connections have closed */
@@ -377,6 +380,11 @@ engine_queue_add(struct engine_queue *q, const struct cb_command *command, struc
 struct engine_request *engine_queue_get(const struct engine_queue *q, uint64_t number);
 /* Number of the next one to be added. */
 uint64_t engine_queue_next(const struct engine_queue *q);
+/* Replaces a request that was never sent. The arguments are those of engine_queue_add. */
+void engine_queue_replace(struct engine_queue *q,
+                          uint64_t number,
+                          const struct cb_command *command,
+                          struct cb_buf *body);
 /* Turns a put that was never sent into a request that creates no job. */
 void engine_queue_cancel_put(struct engine_queue *q, struct engine_request *r);
 /* Frees those up to `number`. */
@@ -429,6 +437,11 @@ void engine_conn_reserves(struct engine_client *c);
 /* The node that the stream is attached to understands this much. */
 void engine_conns_attached(struct engine *e, uint32_t revision);
 
+/* Returns the connections that the log lacks once it has the requests that were sent. */
+struct wire_conns engine_conns_as_sent(const struct engine *e);
+/* Adds the clients' addresses to the unsent requests that open their connections. They were queued
+ * while the feature level was unknown. */
+void engine_conns_announce(struct engine *e);
 /* Turns the ends of connections that were only noted into requests. */
 void engine_conns_tell_closed(struct engine *e);
 /* The leader will hear of it by a note. */
@@ -449,6 +462,8 @@ struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_
 void engine_tubes_list(struct engine_client *c, enum bs_op op);
 /* Adds a request that sets the connection's tubes. */
 void engine_tubes_request(struct engine_client *c);
+/* Turns the client's unsent CONN_OPEN into a request that also names the client. */
+void engine_tubes_replace_open(struct engine_client *c, uint64_t request);
 
 /* Returns true if the last reserve from the tubes that the client watches got a job. */
 bool engine_tubes_are_busy(const struct engine_client *c);
@@ -620,11 +635,6 @@ void engine_watch_take(struct engine *e, uint32_t node, const struct wire_leader
 void engine_watch_tick(struct engine *e);
 uint64_t engine_watch_wake_ns(const struct engine *e);
 
-/* --- engine_handover.c --- */
-void engine_client_holds(struct engine_client *c, uint64_t job);
-bool engine_client_may_hold(const struct engine_client *c, uint64_t job);
-void engine_client_lets_go(struct engine_client *c, uint64_t job);
-
 /* --- engine_client.c --- */
 struct engine_client *engine_client_add(struct engine *e, void *user, uint64_t conn);
 /* Takes what may be taken of what the client has sent. */
@@ -644,8 +654,8 @@ bool engine_command_may_go(const struct engine_client *c,
                            const struct bs_command *command);
 /* Returns the operation of a request for that command; 0 if the command makes none. */
 enum cb_op engine_command_op(enum bs_op op);
-/* Sends the client's tubes as a note, in a slot that has no command and no reply. */
-void engine_command_note_tubes(struct engine_client *c);
+/* Sends a read of the proxy's own, in a slot that has no command and no reply. */
+void engine_command_read_unasked(struct engine_client *c, enum wire_read_kind kind);
 /* Takes the body of `command`. */
 void engine_command_take(struct engine_client *c,
                          enum bs_parse_result what,

@@ -17,12 +17,15 @@ static uint64_t key_of(struct cb_span ns, uint64_t job)
     return ns.len > 0 ? cb_hash_seeded(ns.ptr, ns.len, job) : job;
 }
 
+static void note_interrupted(const struct engine_client *c, uint64_t job)
+{
+    uint64_t key = key_of(engine_namespace_name(c), job);
+    cb_buf_append(&c->engine->late.interrupted, &key, sizeof key);
+}
+
 void engine_late_closing(struct engine_client *c)
 {
-    for (uint32_t i = 0; i < c->n_jobs; i++) {
-        uint64_t key = key_of(engine_namespace_name(c), c->jobs[i]);
-        cb_buf_append(&c->engine->late.interrupted, &key, sizeof key);
-    }
+    engine_jobs_each(c, note_interrupted);
 }
 
 void engine_late_attached(struct engine *e)
@@ -70,7 +73,7 @@ bool engine_late_take_delete(struct engine_client *c, uint64_t job)
 {
     struct engine *e = c->engine;
     expire(e);
-    return e->late.until_ns != 0 && job != 0 && !engine_client_may_hold(c, job) &&
+    return e->late.until_ns != 0 && job != 0 && !engine_jobs_may_contain(c, job) &&
            cb_map_remove(&e->late.guarded, key_of(engine_namespace_name(c), job)) != NULL;
 }
 

@@ -149,22 +149,31 @@ void engine_stream_closed(
     engine_link_tick(e);
 }
 
-static void check_patience(struct engine *e)
+void engine_stream_progress(struct engine *e, uint32_t node, uint64_t now_ns)
 {
-    const struct engine_link *l = &e->link;
+    e->now_ns = now_ns;
+    if (e->link.state == ENGINE_LINK_ATTACHED && e->link.node == node) {
+        e->link.progress_ns = now_ns;
+    }
+}
+
+/* Returns when the node is left for not confirming a message. A large job takes as long as the
+ * network needs, so progress postpones that. It does not renew the lease. */
+static uint64_t give_up_ns(const struct engine_link *l)
+{
     if (l->state == ENGINE_LINK_DOWN || l->probe_seq == 0) {
-        return;
+        return ENGINE_NEVER;
     }
-    uint64_t patience =
-        l->state == ENGINE_LINK_ATTACHING ? ATTACH_PATIENCE_NS : CONFIRM_PATIENCE_NS;
-    if (e->now_ns >= l->probe_ns + patience) {
-        engine_link_abandon(e, ENGINE_NOTE_STREAM_SILENT, 0);
-    }
+    return l->state == ENGINE_LINK_ATTACHING
+               ? l->probe_ns + ATTACH_PATIENCE_NS
+               : cb_max(l->probe_ns, l->progress_ns) + CONFIRM_PATIENCE_NS;
 }
 
 void engine_link_tick(struct engine *e)
 {
-    check_patience(e);
+    if (e->now_ns >= give_up_ns(&e->link)) {
+        engine_link_abandon(e, ENGINE_NOTE_STREAM_SILENT, 0);
+    }
     if (e->link.state == ENGINE_LINK_DOWN && e->now_ns >= e->link.retry_ns && e->has_cluster &&
         !e->is_superseded && e->leave_seq == 0) {
         open_stream(e);
@@ -194,7 +203,7 @@ uint64_t engine_link_wake_ns(const struct engine *e)
         break;
     case ENGINE_LINK_ATTACHED:
         wake = l->writable ? l->sent_ns + HEARTBEAT_NS : ENGINE_NEVER;
-        wake = l->probe_seq != 0 ? earlier(wake, l->probe_ns + CONFIRM_PATIENCE_NS) : wake;
+        wake = earlier(wake, give_up_ns(l));
         break;
     }
     if (l->timeout_ns != 0 && !l->fenced) {

@@ -113,7 +113,8 @@ static void enter(struct engine_client *c)
     cb_buf_fini(&tubes);
     if (ns->open_request != 0 && ns->open_request < e->queue.first && engine_client_is_applied(c)) {
         if (!is_recent || !engine_note_early(c)) {
-            engine_command_note_tubes(c);
+            engine_conn_noted(c);
+            engine_command_read_unasked(c, WIRE_READ_SET_TUBES);
         }
         return;
     }

@@ -20,7 +20,7 @@ static bool is_on_held_job(const struct engine_client *c, const struct bs_comman
 {
     return (command->op == BS_OP_DELETE || command->op == BS_OP_RELEASE ||
             command->op == BS_OP_BURY || command->op == BS_OP_TOUCH) &&
-           engine_client_may_hold(c, command->id);
+           engine_jobs_may_contain(c, command->id);
 }
 
 /* Returns false unless `in` begins with a complete command that has no body. */

@@ -53,17 +53,15 @@ static void grow(struct engine_queue *q)
     q->head = 0;
 }
 
-uint64_t
-engine_queue_add(struct engine_queue *q, const struct cb_command *command, struct cb_buf *body)
+static struct engine_request *
+make_request(uint64_t number, const struct cb_command *command, struct cb_buf *body)
 {
-    if (q->len == q->cap) {
-        grow(q);
-    }
     struct engine_request *r = cb_malloc(sizeof *r + command->tube.len + command->note.len);
     r->wire.command = *command;
-    r->wire.number = engine_queue_next(q);
+    r->wire.number = number;
     r->taken_ns = 0;
     r->tag = 0;
+    r->logs = 0;
 
     r->bytes = body != NULL ? cb_buf_take(body) : CB_BUF_NULL;
     r->wire.command.body = cb_buf_span(&r->bytes);
@@ -75,10 +73,35 @@ engine_queue_add(struct engine_queue *q, const struct cb_command *command, struc
         r->wire.command.note.ptr =
             memcpy(r->name + command->tube.len, command->note.ptr, command->note.len);
     }
+    return r;
+}
+
+uint64_t
+engine_queue_add(struct engine_queue *q, const struct cb_command *command, struct cb_buf *body)
+{
+    if (q->len == q->cap) {
+        grow(q);
+    }
+    struct engine_request *r = make_request(engine_queue_next(q), command, body);
     q->ring[(q->head + q->len) & (q->cap - 1)] = r;
     q->len++;
     q->bytes += cost(r);
     return r->wire.number;
+}
+
+void engine_queue_replace(struct engine_queue *q,
+                          uint64_t number,
+                          const struct cb_command *command,
+                          struct cb_buf *body)
+{
+    struct engine_request *old = engine_queue_get(q, number);
+    struct engine_request *r = make_request(number, command, body);
+    r->taken_ns = old->taken_ns;
+    r->logs = old->logs;
+    q->ring[(q->head + (uint32_t)(number - q->first)) & (q->cap - 1)] = r;
+    q->bytes += cost(r) - cost(old);
+    cb_buf_fini(&old->bytes);
+    cb_free(old);
 }
 
 struct engine_request *engine_queue_get(const struct engine_queue *q, uint64_t number)

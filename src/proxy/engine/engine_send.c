@@ -172,6 +172,7 @@ static void add_requests(struct engine *e, struct wire_to_node *m)
         *sent = r->wire;
         engine_receipt_adapt(e, &sent->command);
         engine_gap_mark_put(e, &sent->command);
+        e->conns_changed |= r->logs != 0;
         size += more;
         l->backlog.sent += more;
         e->last_sent = cb_max(e->last_sent, l->next_send++);
@@ -258,8 +259,7 @@ static void add_conns(struct engine *e, struct wire_to_node *m, bool has_notes)
     e->conns_due_ns = 0;
     if (has_conns(e)) {
         m->has_conns = true;
-        m->conns = e->conns;
-        m->conns.after = engine_queue_next(&e->queue) - 1;
+        m->conns = engine_conns_as_sent(e);
         e->conns_changed = false;
         m->closed = e->closed + e->n_closed_sent;
         m->n_closed = end - e->n_closed_sent;

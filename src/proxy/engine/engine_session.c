@@ -6,8 +6,6 @@
 
 /* How long a read that the node answered with `again` waits for its next try. */
 #define READ_RETRY_NS (20 * CB_NS_PER_MS)
-/* A confirmation that takes longer than this stands behind what travels, if anything does. */
-#define CONFIRM_LATE_NS CB_NS_PER_S
 
 bool engine_has_room(const struct engine *e)
 {
@@ -244,6 +242,9 @@ ask_for_more(struct engine *e, struct engine_read *r, const struct wire_read_res
 static void take_read(struct engine_read *r, const struct wire_read_result *answer)
 {
     struct engine_client *c = r->client;
+    if (r->wire.kind == WIRE_READ_HELD_JOBS) {
+        engine_jobs_take_count(c, answer->held_jobs);
+    }
     if (r->slot->op == BS_OP_NONE) {
         engine_answer_nothing(c, r->slot);
     } else if (r->wire.kind == WIRE_READ_SET_TUBES) {
@@ -262,26 +263,8 @@ static void take_read(struct engine_read *r, const struct wire_read_result *answ
     }
 }
 
-/* While bytes travel the leader is not given up: a job of 4 MiB takes as long as the network needs.
- * Then no confirmation is waited for, and the lease runs from what is known to have arrived. */
-static void take_way(struct engine *e, const struct wire_to_proxy *m)
-{
-    struct engine_link *l = &e->link;
-    if (l->state != ENGINE_LINK_ATTACHED) {
-        return;
-    }
-    if (m->heard_ns > l->lease_ns) {
-        l->lease_ns = m->heard_ns;
-        l->fenced = e->now_ns >= l->lease_ns + l->timeout_ns / 10 * 8;
-    }
-    if (m->is_moving && e->now_ns >= l->probe_ns + CONFIRM_LATE_NS) {
-        l->probe_seq = 0;
-    }
-}
-
 void engine_take_reads(struct engine *e, const struct wire_to_proxy *m)
 {
-    take_way(e, m);
     for (uint32_t i = 0; i < m->n_reads; i++) {
         const struct wire_read_result *answer = &m->reads[i];
         struct engine_read *r = cb_map_get(&e->by_read, answer->read);

@@ -1,5 +1,4 @@
 /* The texts of stats, stats-tube and stats-job: the cluster's numbers, the process's facts. */
-#include "common/base/cb_math.h"
 #include "proxy/engine/engine_internal.h"
 #include "proxy/engine/engine_namespace.h"
 
@@ -51,9 +50,6 @@ static void write_all(const struct engine_client *c,
         memcpy(text.commands, commands.ptr, commands.len);
         count_clients(e, c->scope.ns, &text);
     }
-    /* While requests wait in this proxy, the leader's count can lack the connection that asks. */
-    text.current_connections = cb_max(text.current_connections, 1);
-    text.total_connections = cb_max(text.total_connections, 1);
     e->ops.facts(e->ops.ctx, &text);
     bs_yaml_stats(out, &text);
 }

@@ -6,6 +6,7 @@
  *     any other id                  ambiguous: both servers may have issued it */
 #include <inttypes.h>
 
+#include "common/base/cb_mem.h"
 #include "common/base/cb_types.h"
 #include "proxy/migrate/migrate_internal.h"
 
@@ -13,12 +14,12 @@
 
 bool migrate_holds_any(const struct migrate_held *held)
 {
-    return held->n > 0 || held->may_have_more;
+    return held->n > 0;
 }
 
 static bool holds(const struct migrate_held *held, uint64_t id)
 {
-    for (unsigned i = 0; i < held->n; i++) {
+    for (size_t i = 0; i < held->n; i++) {
         if (held->ids[i] == id) {
             return true;
         }
@@ -28,7 +29,7 @@ static bool holds(const struct migrate_held *held, uint64_t id)
 
 static void forget(struct migrate_held *held, uint64_t id)
 {
-    for (unsigned i = 0; i < held->n; i++) {
+    for (size_t i = 0; i < held->n; i++) {
         if (held->ids[i] == id) {
             held->ids[i] = held->ids[--held->n];
         }
@@ -45,10 +46,34 @@ static void note_reserved(struct migrate_relay *r, const struct beanstalk *serve
     struct migrate_held *held = held_by(r, server);
     uint64_t id = beanstalk_number(server);
     forget(held, id); /* its earlier reservation may have timed out */
-    if (held->n < MIGRATE_JOBS_TRACKED) {
-        held->ids[held->n++] = id;
-    } else {
-        held->may_have_more = true;
+    if (held->n == held->cap) {
+        held->cap = 2 * held->cap + 4;
+        held->ids = cb_realloc(held->ids, held->cap * sizeof held->ids[0]);
+    }
+    held->ids[held->n++] = id;
+}
+
+/* The server does not name the holder, so a job counts while any client has it reserved. */
+static void forget_expired(struct migrate_held *held, struct beanstalk *server)
+{
+    while (held->n > 0 && beanstalk_is_open(server) &&
+           beanstalk_ask(server, "stats-job %" PRIu64, held->ids[held->n - 1])) {
+        char state[16] = "";
+        if (!beanstalk_said(server, "NOT_FOUND")) {
+            beanstalk_stat(server, "state", state, sizeof(state));
+        }
+        if (strcmp(state, "reserved") == 0) {
+            return;
+        }
+        held->n--;
+    }
+}
+
+void migrate_forget_expired(struct migrate_relay *r)
+{
+    if (r->shared->is_stopping) {
+        forget_expired(&r->held_in_cluster, &r->cluster);
+        forget_expired(&r->held_on_old, &r->old);
     }
 }
 
@@ -220,13 +245,10 @@ static bool changes_any_job(enum bs_op op)
     return op == BS_OP_DELETE || op == BS_OP_KICK_JOB || op == BS_OP_RESERVE_JOB;
 }
 
-/* Returns whether the client got an ambiguous id from the cluster. A touch succeeds only for the
- * client that has reserved the job. */
-static bool means_cluster(struct migrate_relay *r, uint64_t id)
+/* Returns whether the client got an ambiguous id from the cluster. */
+static bool means_cluster(const struct migrate_relay *r, uint64_t id)
 {
-    return r->is_tool || id == r->last_cluster_id ||
-           (r->held_in_cluster.may_have_more && beanstalk_ask(&r->cluster, "touch %" PRIu64, id) &&
-            beanstalk_said(&r->cluster, "TOUCHED"));
+    return r->is_tool || id == r->last_cluster_id;
 }
 
 /* Replies with an error if the cluster has that job: NOT_FOUND would claim that the job is gone. */

@@ -35,13 +35,15 @@ bool migrate_reply_yaml(struct migrate_relay *r, struct cb_buf *yaml);
 bool migrate_is_drained(const struct migrate_relay *r);
 /* Waits until the client has one of `events`, the cluster sends something, or the relay is drained.
  * Returns false only if the cluster was first. */
-bool migrate_await_client(const struct migrate_relay *r, short events);
+bool migrate_await_client(struct migrate_relay *r, short events);
 
 /* --- migrate_ids.c --- */
 
 /* Returns the state that a conditional command names, or NULL for other commands. */
 const char *migrate_wanted_state(const struct bs_command *c);
 bool migrate_holds_any(const struct migrate_held *held);
+/* While the proxy stops: forgets the jobs whose TTR has ended. Overwrites both servers' replies. */
+void migrate_forget_expired(struct migrate_relay *r);
 /* Passes on a reply of reserve or peek-STATE, and records the job that the client gets. */
 bool migrate_reply_job(struct migrate_relay *r, const struct beanstalk *server);
 bool migrate_serve_by_id(struct migrate_relay *r, const struct bs_command *c);

@@ -2,6 +2,7 @@
 
 #include <poll.h>
 
+#include "common/base/cb_mem.h"
 #include "proxy/migrate/migrate_internal.h"
 #include "proxy/protocol/bs_parse.h"
 
@@ -120,6 +121,8 @@ void migrate_relay_run(struct migrate_relay *r)
     bs_parser_fini(&parser);
     cb_buf_fini(&r->command);
     cb_buf_fini(&r->batch);
+    cb_free(r->held_in_cluster.ids);
+    cb_free(r->held_on_old.ids);
     beanstalk_close(&r->old);
     beanstalk_close(&r->cluster);
     beanstalk_close(&r->client);

@@ -12,13 +12,10 @@
 #include "common/beanstalk/beanstalk.h"
 #include "proxy/migrate/migrate_shared.h"
 
-/* Limits the reserved jobs that a relay remembers for each server. */
-#define MIGRATE_JOBS_TRACKED 16
-
+/* The jobs that a client has reserved on one server, and not finished. */
 struct migrate_held {
-    uint64_t ids[MIGRATE_JOBS_TRACKED];
-    unsigned n;
-    bool may_have_more;
+    uint64_t *ids;
+    size_t n, cap;
 };
 
 /* The creator sets the first four members, and zeroes the others. */

@@ -212,6 +212,7 @@ bool migrate_serve_reserve(struct migrate_relay *r, const struct bs_command *c)
     uint64_t left_s = c->op == BS_OP_RESERVE ? UINT64_MAX : c->timeout_s;
     enum turn turn = TURN_AGAIN;
     while (turn == TURN_AGAIN) {
+        migrate_forget_expired(r);
         turn = migrate_is_drained(r) ? TURN_FAILED : take_turn(r, &left_s);
     }
     return turn == TURN_SERVED;

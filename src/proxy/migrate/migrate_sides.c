@@ -12,6 +12,7 @@
 /* Applies when closing the connection would also close the client's. */
 #define NEEDED_TIMEOUT_S 10
 #define POLL_US 5000
+#define EXPIRY_POLL_MS 500
 
 static bool holds_old_job(const struct migrate_relay *r)
 {
@@ -135,10 +136,24 @@ bool migrate_is_drained(const struct migrate_relay *r)
     return r->shared->is_stopping && is_idle(r);
 }
 
-bool migrate_await_client(const struct migrate_relay *r, short events)
+bool migrate_await_client(struct migrate_relay *r, short events)
 {
-    struct pollfd fds[] = {{.fd = r->client.fd, .events = events},
-                           {.fd = is_idle(r) ? r->shared->drain_fd : -1, .events = POLLIN},
-                           {.fd = r->cluster.fd, .events = POLLIN}};
-    return TEMP_FAILURE_RETRY(poll(fds, 3, -1)) > 0 && (fds[0].revents | fds[1].revents) != 0;
+    bool is_between_commands = events == POLLIN && !r->is_in_command;
+    for (;;) {
+        bool polls_jobs = is_between_commands && r->shared->is_stopping;
+        if (polls_jobs) {
+            migrate_forget_expired(r);
+        }
+        bool awaits_stop = is_idle(r) || (is_between_commands && !polls_jobs);
+        struct pollfd fds[] = {{.fd = r->client.fd, .events = events},
+                               {.fd = awaits_stop ? r->shared->drain_fd : -1, .events = POLLIN},
+                               {.fd = r->cluster.fd, .events = POLLIN}};
+        if (TEMP_FAILURE_RETRY(poll(fds, 3, polls_jobs ? EXPIRY_POLL_MS : -1)) < 0) {
+            return false;
+        }
+        bool has_event = fds[0].revents != 0 || (fds[1].revents != 0 && is_idle(r));
+        if (has_event || fds[2].revents != 0) {
+            return has_event;
+        }
+    }
 }

@@ -74,7 +74,11 @@ void server_drain(struct server *s, enum server_drain whom)
     }
     CB_LIST_FOREACH(it, &s->conns)
     {
-        server_conn_mark(CB_CONTAINER(it, struct server_conn, link));
+        struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
+        if (c->client != NULL && whom == SERVER_DRAIN_ALL) {
+            engine_client_watch_jobs(c->client, server_now(s));
+        }
+        server_conn_mark(c);
     }
 }
 
@@ -143,6 +147,9 @@ bool server_restore(struct server *s, int fd, struct cb_reader *in)
     } else {
         c->is_restored = true;
         engine_client_limit(c->client, &l->port.scope);
+        if (s->adopt != NULL) {
+            engine_client_watch_jobs(c->client, server_now(s)); /* for lacks_relay */
+        }
         server_conn_mark(c);
     }
     return ok;

@@ -5,7 +5,6 @@
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_client.h"
 #include "common/rpc/rpc_stream.h"
-#include "common/sys/cb_clock.h"
 #include "common/sys/cb_log.h"
 
 #define SESSION_PATH "/coolbeans.v1.Queue/Session"
@@ -21,10 +20,7 @@ struct upstream_node {
     char tls_error[RPC_ERROR_MAX]; /* the last one logged */
     struct rpc_stream *stream;     /* NULL: none, or one that was left and is ending */
     struct rpc_stream *watch;
-    /* Of the stream: a message that was sent and not yet confirmed, and when; 0: all are. */
-    uint64_t sent_seq;
-    uint64_t sent_ns;
-    uint64_t heard_ns; /* when the newest confirmed one was sent */
+    bool has_replied; /* on the last stream */
 };
 
 struct upstream {
@@ -72,25 +68,11 @@ static bool should_lead(const struct upstream_node *n, const char *hint)
     return false;
 }
 
-static void deliver(struct upstream_node *n, struct wire_to_proxy *m)
-{
-    const struct upstream *u = n->upstream;
-    /* Attached confirms the first message. */
-    uint64_t confirmed = m->has_attached && m->confirmed_seq == 0 ? 1 : m->confirmed_seq;
-    if (n->sent_seq != 0 && confirmed >= n->sent_seq) {
-        n->heard_ns = n->sent_ns;
-        n->sent_seq = 0;
-    }
-    m->heard_ns = n->heard_ns;
-    u->callbacks.message(u->callbacks.ctx, number_of(n), m);
-}
-
 static void on_moves(void *ctx)
 {
-    struct upstream_node *n = ctx;
-    struct wire_to_proxy m = {.is_moving = true};
+    const struct upstream_node *n = ctx;
     if (n->stream != NULL) {
-        deliver(n, &m);
+        n->upstream->callbacks.progress(n->upstream->callbacks.ctx, number_of(n));
     }
 }
 
@@ -103,7 +85,8 @@ static void on_message(void *ctx, struct rpc_stream *s, struct cb_span bytes)
     }
     enum wire_error e = wire_to_proxy_decode(&u->message, bytes);
     if (e == WIRE_OK) {
-        deliver(n, &u->message);
+        n->has_replied = true;
+        u->callbacks.message(u->callbacks.ctx, number_of(n), &u->message);
     } else {
         u->callbacks.garbage(u->callbacks.ctx, number_of(n), wire_error_text(e));
     }
@@ -122,7 +105,7 @@ static void on_closed(void *ctx, struct rpc_stream *s, const struct rpc_status *
     struct upstream_node *n = ctx;
     if (n->stream == s) {
         n->stream = NULL;
-        if (n->heard_ns == 0 && should_lead(n, status->leader)) {
+        if (!n->has_replied && should_lead(n, status->leader)) {
             reconnect(n);
         }
         n->upstream->callbacks.closed(n->upstream->callbacks.ctx, number_of(n), status->message,
@@ -224,7 +207,7 @@ void upstream_open(struct upstream *u, uint32_t node)
 {
     struct upstream_node *n = &u->nodes[node];
     CB_ASSERT(n->stream == NULL);
-    n->sent_seq = n->heard_ns = 0;
+    n->has_replied = false;
     n->stream = rpc_client_stream(n->client, SESSION_PATH, &stream_callbacks, n);
 }
 
@@ -234,14 +217,6 @@ void upstream_close(struct upstream *u, uint32_t node)
     if (s != NULL) {
         u->nodes[node].stream = NULL;
         rpc_stream_cancel(s);
-    }
-}
-
-static void note_sent(struct upstream_node *n, uint64_t seq)
-{
-    if (n->sent_seq == 0) {
-        n->sent_seq = seq;
-        n->sent_ns = cb_clock_boottime_ns(cb_clock_system());
     }
 }
 
@@ -259,7 +234,6 @@ void upstream_send(struct upstream *u, uint32_t node, const struct wire_to_node 
             reconnect(&u->nodes[i]);
         }
     }
-    note_sent(&u->nodes[node], m->seq);
     wire_to_node_encode(m, &bytes);
     rpc_stream_send(s, &bytes);
     cb_buf_fini(&bytes);

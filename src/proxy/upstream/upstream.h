@@ -18,8 +18,9 @@ struct upstream;
 /* All come from the loop, never from within a call of this layer. */
 struct upstream_callbacks {
     void *ctx;
-    /* Also with one that has nothing but `is_moving`, some times a second while that is so. */
     void (*message)(void *ctx, uint32_t node, const struct wire_to_proxy *m);
+    /* Called several times a second while data moves on the stream's connection. */
+    void (*progress)(void *ctx, uint32_t node);
     void (*garbage)(void *ctx, uint32_t node, const char *why);
     void (*writable)(void *ctx, uint32_t node);
     /* `leader` is the address a node named; NULL when it named none. */

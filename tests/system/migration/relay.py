@@ -159,6 +159,18 @@ def a_stop_waits_for_old_jobs(options):
         equal(rig.process["p1"].wait(30), 0, "exit status")
 
 
+def a_stop_waits_only_for_held_jobs(options):
+    with migration(options, "--drain-timeout", "10m") as (rig, old), rig.client() as busy, rig.client() as forgetful:
+        jobs = [busy.put(b"x") and busy.reserve(10)[0] for _ in range(20)]
+        old.put(b"x", ttr=1)
+        forgetful.reserve(10)
+        rig.signal("p1", signal.SIGTERM)
+        check(forgetful.is_closed(), "a worker whose job has expired got a reply")
+        for job in jobs:
+            busy.delete(job)
+        equal(rig.process["p1"].wait(30), 0, "exit status")
+
+
 def restarts_keep_jobs_and_draining(options):
     with services(options) as (_, proxy), connect(proxy.address) as worker, connect(proxy.address) as idle:
         old = proxy.cluster.beanstalkd("old", binlog=False)
@@ -184,4 +196,4 @@ if __name__ == "__main__":
                   kick_never_takes_delayed_jobs_by_mistake, a_failing_old_job_does_not_starve_the_cluster,
                   a_worker_is_closed_when_its_old_job_is_gone, puts_are_pipelined_and_stay_in_step,
                   idle_workers_share_the_polling, a_frozen_beanstalkd_delays_a_worker_once,
-                  a_stop_waits_for_old_jobs, restarts_keep_jobs_and_draining])
+                  a_stop_waits_for_old_jobs, a_stop_waits_only_for_held_jobs, restarts_keep_jobs_and_draining])

@@ -176,11 +176,26 @@ def a_stop_drains(options):
             proxy.wait()
 
 
+def a_stop_waits_only_for_held_jobs(options):
+    with services(options) as (_, proxy), Client(proxy.address) as busy, Client(proxy.address) as forgetful:
+        proxy.reload(drain_timeout="10m")
+        jobs = [busy.put(b"job") and busy.reserve()[0] for _ in range(6)]
+        forgetful.put(b"job", ttr=1)
+        forgetful.reserve()
+        proxy.restart()  # which hands over only four of the six ids
+        proxy.tell(signal.SIGTERM, "proxy.stops")
+        check(forgetful.is_closed(), "a client whose job has expired stays")
+        for job in jobs:
+            busy.delete(job)
+        proxy.wait()
+
+
 parser = testing.parser(__doc__)
 parser.add_argument("--restarts", type=int, default=8)
 parser.add_argument("--idle", type=int, default=300, help="clients that only stay connected")
 parser.add_argument("--long", action="store_true", help="also wait until a restart gives up")
 OPTIONS = testing.parse(parser)
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-testing.main([whatever_they_do, under_load, other_listeners, a_crash_after_a_restart, the_leader_comes_back, a_stop_drains]
+testing.main([whatever_they_do, under_load, other_listeners, a_crash_after_a_restart, the_leader_comes_back, a_stop_drains,
+              a_stop_waits_only_for_held_jobs]
              + [the_leader_stays_away] * OPTIONS.long, OPTIONS)

@@ -116,6 +116,12 @@ bool jsm_read_is_held(const struct jsm *m, uint64_t session, const struct jsm_re
            j->request == grant->request;
 }
 
+uint64_t jsm_read_held_jobs(const struct jsm *m, uint64_t session, uint64_t conn)
+{
+    const struct jsm_conn *c = jsm_read_conn(m, session, conn);
+    return c != NULL ? c->held.len : 0;
+}
+
 /* NULL before the first entry. */
 static const struct jsm_tube *used_by(const struct jsm *m, uint64_t session, uint64_t conn)
 {

@@ -161,6 +161,27 @@ static void a_new_leader_answers_none_of_the_old(void **state)
     assert_null(desk_find_read(&a, 1));
 }
 
+static void held_jobs_are_counted_until_their_ttr_ends(void **state)
+{
+    (void)state;
+    struct wire_request reserve = {.number = 3, .command = {.conn = 1, .op = CB_OP_RESERVE}};
+    desk_request(&d, &a, 2, "x");
+    desk_send(&d, &a, &(struct wire_to_node){.requests = &reserve, .n_requests = 1});
+    desk_read(&d, &a, 1, WIRE_READ_HELD_JOBS, 3);
+    desk_read(&d, &b, 1, WIRE_READ_HELD_JOBS, 1);
+    desk_apply_all(&d);
+    assert_int_equal(desk_find_read(&a, 1)->held_jobs, 1);
+    assert_int_equal(desk_find_read(&b, 1)->held_jobs, 0);
+    for (int i = 0; i < 7; i++) {
+        desk_advance(&d, 10 * CB_NS_PER_S);
+        desk_ack(&d, &a, 0);
+        desk_apply_all(&d);
+    }
+    desk_read(&d, &a, 2, WIRE_READ_HELD_JOBS, 3);
+    desk_apply_all(&d);
+    assert_int_equal(desk_find_read(&a, 2)->held_jobs, 0);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -172,6 +193,7 @@ int main(void)
         T(waits_for_its_place),
         T(stats_counts_itself),
         T(lists),
+        T(held_jobs_are_counted_until_their_ttr_ends),
         T(a_new_leader_answers_none_of_the_old),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -390,9 +390,6 @@ static void stats_mix_the_cluster_and_the_process(void **state)
     const char *text = (const char *)cb_buf_span(out).ptr;
     assert_non_null(strstr(text, "current-jobs-ready: 5\n"));
     assert_non_null(strstr(text, "cmd-pause-tube: 6\n"));
-    /* The leader counted no connection, but the one that asks exists. */
-    assert_non_null(strstr(text, "current-connections: 1\n"));
-    assert_non_null(strstr(text, "total-connections: 1\n"));
     assert_non_null(strstr(text, "max-job-size: 65535\n"));
     assert_non_null(strstr(text, "pid: 42\n"));
     assert_non_null(strstr(text, "draining: false\n"));

@@ -167,6 +167,41 @@ static void a_node_of_the_first_release_takes_over(void **state)
     rig_fini(&r);
 }
 
+/* Otherwise stats would lack the connection until its unsent request is applied. */
+static void a_connection_is_reported_until_its_request_is_sent(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    r.reply.allowed_bytes = 1;
+    rig_deliver(&r, r.last_seq, 0);
+    rig_connect(&r, 0);
+    rig_write(&r, 0, "delete 1\r\n");
+    rig_connect(&r, 1);
+    rig_write(&r, 1, "stats\r\n");
+    rig_sends(&r, "conns=2/0/0 after=0", "#");
+    rig_deliver(&r, r.last_seq, 0);
+    rig_sends(&r, "conns=1/0/0 after=2", "close");
+    rig_fini(&r);
+}
+
+static void a_worker_that_connects_before_the_leader_is_found_is_named(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_init(&r);
+    r.revision = WIRE_PROTOCOL_REVISION;
+    rig_connect(&r, 0);
+    rig_write(&r, 0, "reserve\r\n");
+    rig_flush(&r);
+    rig_attached(&r, 9, 0, 0);
+    r.reply.has_levels = true;
+    r.reply.levels = (struct wire_levels){.cluster = 7};
+    rig_deliver(&r, 1, 0);
+    rig_sends(&r, "#1 c1 CONN_SET", "CONN_OPEN");
+    rig_fini(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +211,8 @@ int main(void)
         cmocka_unit_test(who_waits_makes_a_request),
         cmocka_unit_test(the_end_of_input_does_not_end_what_only_looks),
         cmocka_unit_test(a_node_of_the_first_release_takes_over),
+        cmocka_unit_test(a_connection_is_reported_until_its_request_is_sent),
+        cmocka_unit_test(a_worker_that_connects_before_the_leader_is_found_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

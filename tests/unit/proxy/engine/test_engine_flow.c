@@ -74,8 +74,7 @@ static void heartbeats_continue(void **state)
 static void a_report_of_moving_bytes_keeps_the_limit(void **state)
 {
     (void)state;
-    r.reply.is_moving = true;
-    rig_deliver(&r, 0, 0);
+    engine_stream_progress(r.engine, r.node, r.now_ns);
     assert_false(sends_a_message());
 }
 

@@ -24,8 +24,7 @@ static void an_operation_is_refused_until_the_cluster_has_its_level(void **state
     rig_write(&r, 0, "bury-if 2 reserved\r\nbury-if 3 delayed\r\n");
     rig_got(&r, 0, "BAD_FORMAT\r\n");
     rig_flush(&r);
-    rig_traced(
-        &r, "send 3 #1 c1 CONN_OPEN; #2 c1 CONN_SET body=default default; #3 c1 BURY_IF id=3; \n");
+    rig_traced(&r, "send 3 #1 c1 CONN_SET body=default default; #2 c1 BURY_IF id=3; \n");
     rig_fini(&r);
 }
 

@@ -17,6 +17,7 @@ static void a_new_connection_is_closed_before_its_put_can_reach_the_wrong_tube(v
     struct rig r;
     rig_start_with(&r, WIRE_PROTOCOL_REVISION);
     set_refusal(&r, true);
+    engine_stream_progress(r.engine, r.node, r.now_ns); /* it is no message that ends the refusal */
     rig_connect(&r, 0);
     rig_write(&r, 0, "use mail\r\nput 0 0 1 1\r\nx\r\n");
     rig_flush(&r);

@@ -140,14 +140,6 @@ static void a_silent_leader_is_left(void **state)
     rig_fini(&r);
 }
 
-/* What the transport tells: bytes travel, and what is known to have arrived was sent then. */
-static void tell_moving(struct rig *r, uint64_t heard_ns)
-{
-    r->reply.is_moving = true;
-    r->reply.heard_ns = heard_ns;
-    rig_deliver(r, 0, 0);
-}
-
 static void a_slow_leader_is_not_left(void **state)
 {
     (void)state;
@@ -157,17 +149,16 @@ static void a_slow_leader_is_not_left(void **state)
     rig_write(&r, 0, "put 0 0 1 1\r\nx\r\n");
     rig_flush(&r);
     rig_forget_trace(&r);
-    uint64_t sent_ns = r.now_ns;
     for (int i = 0; i < 70; i++) { /* longer than any patience */
         rig_sleep(&r, 100);
-        tell_moving(&r, 0);
+        engine_stream_progress(r.engine, r.node, r.now_ns);
     }
     rig_traced(&r, "");
     /* The lease runs from the last message that arrived: this one was on its way for 7 s. */
-    tell_moving(&r, sent_ns);
+    rig_deliver(&r, r.last_seq, 0);
     rig_sleep(&r, 900);
     assert_false(r.clients[0].close_asked);
-    tell_moving(&r, sent_ns);
+    engine_stream_progress(r.engine, r.node, r.now_ns);
     rig_sleep(&r, 200);
     assert_true(r.clients[0].close_asked);
     rig_fini(&r);
