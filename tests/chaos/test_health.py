@@ -7,13 +7,13 @@ from rig.health import NS, Sample, judge
 from rig.room import Answer
 
 
-def put(asked, answered, result="ok"):
-    return Answer(asked * NS, answered * NS, "put", result)
+def put(asked, answered, result="ok", conn="1"):
+    return Answer(asked * NS, answered * NS, "put", result, conn)
 
 
 def counts(puts, named=(), excused=()):
     """(problems, outages) with one sample a second. `named`: the seconds at which the status has a problem."""
-    problems, outages = judge([Sample(t * NS, "full" if t in named else "") for t in range(30)], puts, excused)
+    problems, outages = judge([Sample(t * NS, "full" if t in named else "") for t in range(30)], puts, dict(excused))
     return len(problems), outages
 
 
@@ -36,8 +36,11 @@ class Health(unittest.TestCase):
         self.assertEqual(counts([put(2, 10), put(6, 6)]), (0, 0))
 
     def test_proxy_fault_excuses_only_its_own_time(self):
-        self.assertEqual(counts([put(2, 12)], excused=[(2 * NS, 10 * NS)]), (0, 0))
-        self.assertEqual(counts([put(2, 25)], excused=[(2 * NS, 10 * NS)]), (1, 1))
+        self.assertEqual(counts([put(2, 12)], excused={"1": [(2 * NS, 10 * NS)]}), (0, 0))
+        self.assertEqual(counts([put(2, 25)], excused={"1": [(2 * NS, 10 * NS)]}), (1, 1))
+
+    def test_proxy_fault_excuses_only_its_own_puts(self):
+        self.assertEqual(counts([put(2, 12), put(2, 12, conn="2")], excused={"1": [(2 * NS, 10 * NS)]}), (1, 1))
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """What is run: named experiments, each with its goals, and the mixed run by a seed."""
 
+import collections
 import contextlib
 import dataclasses
 import random
@@ -270,8 +271,12 @@ def more_problems(e, rig, libraries, faults):
 
 def status_problems(rig, faults, samples):
     puts = (a for a in room.answers(rig.dir / "history") if a.op == "put")
-    # A split cuts a proxy off too, and all producers may have moved to that one.
-    excused = [(f.at_ns, f.undone_ns) for f in faults if isinstance(f, ProxyFault) or f.NAME == "split"]
+    outages_of = collections.defaultdict(list)
+    for f in faults:
+        proxy = f.target if isinstance(f, ProxyFault) else f.proxy if f.NAME == "split" else None
+        if proxy is not None:
+            outages_of[rig.net.hosts[proxy]].append((f.at_ns, f.undone_ns))
+    excused = {conn: outages_of[host] for conn, host in health.proxies(rig.dir / "history").items()}
     found, outages = health.judge(samples, puts, excused)
     say(f"outages of {health.LIMIT_S} s or more: {outages}; not named by the status: {len(found)}")
     return found

@@ -54,6 +54,13 @@ class Monitor:
                 print(self.samples[-1].at, problem or "ok", file=log, flush=True)
 
 
+def proxies(history):
+    """Maps each connection to the host of its proxy."""
+    with history.open(encoding="ascii") as lines:
+        notes = (line.split() for line in lines if line.startswith(("# conn ", "# library ")))
+        return {conn: address.split(":")[0] for _, _, conn, address in notes}
+
+
 def blocked_samples(times, puts, excused):
     """The indexes of the samples at which a put waited or was refused, with none accepted since the previous one."""
     blocked, cleared = set(), set()
@@ -62,11 +69,12 @@ def blocked_samples(times, puts, excused):
         return range(bisect.bisect_left(times, begin), bisect.bisect_left(times, end))
 
     for put in puts:
-        blocked.update(between(put.asked, put.answered + (REFUSAL_NS if put.result == "no-room" else 0)))
+        waited = set(between(put.asked, put.answered + (REFUSAL_NS if put.result == "no-room" else 0)))
+        for begin, end in excused.get(put.conn, ()) if waited else ():
+            waited.difference_update(between(begin, end + RECONNECT_NS))
+        blocked |= waited
         if put.result == "ok":
             cleared.add(bisect.bisect_left(times, put.answered))
-    for begin, end in excused:
-        cleared.update(between(begin, end + RECONNECT_NS))
     return blocked - cleared
 
 
@@ -77,7 +85,9 @@ def long_spans(times, indexes):
 
 
 def judge(samples, puts, excused):
-    """Returns (problems, number of outages). `excused`: the (begin, end) of faults that nodes cannot know of."""
+    """Returns (problems, number of outages).
+
+    `excused` maps a connection to the (begin, end) of its own proxy's faults, which the nodes cannot know of."""
     times = [s.at for s in samples]
     blocked = blocked_samples(times, puts, excused)
     problems = [f"the status named no problem while puts were refused or held back for {(end - begin) / NS:.1f} s "

@@ -37,6 +37,7 @@ class Client:
     def __init__(self, rig, name, number, seed):
         self.name, self.number = name, number
         self.proxy = sorted(rig.proxies)[number % len(rig.proxies)]
+        self.host = rig.net.hosts[self.proxy]
         self.file = rig.dir / f"history.{name}-{number}"
         self.log = rig.dir / f"{name}-{number}.log"
         host, port = rig.listen()[number % len(rig.proxies)].split(":")
@@ -95,6 +96,8 @@ class Libraries:
             for client in self.clients:
                 lines = client.lines()
                 check(lines, f"{client.name} saw nothing: see {client.log}")
+                conns = sorted({line.split()[2] for line in lines})
+                f.write("".join(f"# library {conn} {client.host}\n" for conn in conns))
                 f.write("".join(f"{line}\n" for line in lines))
 
     def tell(self, say):

@@ -4,7 +4,7 @@ and once there was room puts went on by themselves. From the history alone."""
 from collections import namedtuple
 
 RECOVERS_S = 10
-Answer = namedtuple("Answer", "asked answered op result")
+Answer = namedtuple("Answer", "asked answered op result conn")
 
 
 def answers(history):
@@ -13,7 +13,7 @@ def answers(history):
         for line in lines:
             words = line.split(maxsplit=5)
             if len(words) >= 5 and words[3] in ("put", "delete") and words[1] != "-":
-                yield Answer(int(words[0]), int(words[1]), words[3], words[4])
+                yield Answer(int(words[0]), int(words[1]), words[3], words[4], words[2])
 
 
 def judge(rig, faults):
