@@ -202,6 +202,15 @@ struct model_source {
     uint64_t *ids; /* of the job that each position created; 0 for a pause */
 };
 
+/* What the log did to a job, where its clients cannot see the cause. */
+enum model_incident {
+    MODEL_LATE_PUT_MATCHED,  /* a late put got this job's id, and was kept aside */
+    MODEL_LATE_PUT_AT_LIMIT, /* a late put became this job, because a limit prevented that */
+    MODEL_LATE_PUT_RELEASED, /* a late put that was kept aside became this job */
+    MODEL_REQUEUED_IN_BULK,
+    MODEL_EXPIRED,
+};
+
 struct model {
     uint32_t steps_max; /* CB_DUE_PER_ENTRY_MAX, unless a test says otherwise */
     struct jsm_limits bounds;
@@ -256,6 +265,7 @@ struct model {
         void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
     /* NULL, or told of each result when it is made: later in the same entry its session may end. */
     void (*on_answer)(void *data, uint64_t session, const struct jsm_result *r);
+    void (*on_incident)(void *data, enum model_incident what, uint64_t job); /* may be NULL */
     void *on_answer_data;
 };
 
@@ -265,6 +275,13 @@ struct model *model_create(void);
 void model_destroy(struct model *m);
 void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry);
 uint64_t model_next_due_ns(const struct model *m);
+
+static inline void model_report(const struct model *m, enum model_incident what, uint64_t job)
+{
+    if (m->on_incident != NULL) {
+        m->on_incident(m->on_answer_data, what, job);
+    }
+}
 
 /* NULL when there is none. */
 struct model_session *model_session(const struct model *m, uint64_t id);

@@ -311,6 +311,7 @@ void model_expire(struct model *m, uint64_t id)
         return;
     }
     model_count(m, model_policy(m, j->tube, CB_POLICY_EXPIRE), CB_ACTION_EXPIRED);
+    model_report(m, MODEL_EXPIRED, id);
     if (!dead_letter(m, j, CB_FAILURE_EXPIRED)) {
         m->n_removed++;
         model_forget_job(m, id, false);

@@ -411,11 +411,13 @@ static void put_resendable(struct model *m, struct put *p, const struct cb_comma
     }
     if (resend != NULL && has_room) {
         model_stand_by_late(m, r, p->tube, q->body);
+        model_report(m, MODEL_LATE_PUT_MATCHED, resend->id);
         reply(m, p, resend->id, false);
         return;
     }
     if (resend != NULL || may_be_forgotten) {
         put_deduplicated(m, p);
+        model_report(m, MODEL_LATE_PUT_AT_LIMIT, p->id);
         return;
     }
     uint64_t first_order = first != NULL ? first->order : 0;

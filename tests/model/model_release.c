@@ -56,6 +56,7 @@ static void make_ready(struct model *m, const struct model_release *r)
         for (uint32_t i = 0; i < m->n_jobs; i++) {
             struct model_job *j = m->jobs[i];
             if (j->tube == m->tubes[t] && has_job(r, j)) {
+                model_report(m, MODEL_REQUEUED_IN_BULK, j->id);
                 model_make_ready_in_bulk(m, j, r->rest.bulk);
                 has_jobs = true;
             }

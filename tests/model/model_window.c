@@ -455,7 +455,11 @@ void model_run_standby(struct model *m, struct model_standby *s)
     struct model_tube *t = model_tube_make(m, model_span(s->put.tube));
     m->n_standbys_run++;
     m->kept_tube = t;
+    uint64_t last_id = m->last_id;
     model_put(m, NULL, t, s->order, &q);
+    if (s->is_late && m->last_id > last_id) {
+        model_report(m, MODEL_LATE_PUT_RELEASED, m->last_id);
+    }
     m->kept_tube = NULL;
     model_tube_maybe_die(m, t);
     drop_standby(m, (uint32_t)(s - m->standbys));

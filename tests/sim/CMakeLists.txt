@@ -25,13 +25,14 @@ target_link_libraries(cb_test_sim_oracle
 find_library(CB_RAFT_ARCHIVE libraft.a HINTS ${RAFT_LIBDIR} REQUIRED)
 find_library(CB_LZ4 lz4 REQUIRED)
 add_executable(coolbeans-sim
-  sim_app.c sim_app_producer.c sim_app_sequence.c sim_app_tool.c sim_app_worker.c sim_apps.c
+  sim_app.c sim_app_neighbor.c sim_app_producer.c sim_app_sequence.c sim_app_tool.c sim_app_worker.c sim_apps.c
   sim_seen_attempts.c sim_seen_effects.c sim_seen_groups.c sim_seen_puts.c
   sim_answers.c sim_args.c sim_call.c sim_calm.c sim_check.c sim_clock.c sim_conn.c sim_faults.c
-  sim_faults_moments.c sim_faults_net.c sim_limits.c sim_main.c sim_members.c
+  sim_faults_moments.c sim_faults_net.c sim_lasting.c sim_leave.c sim_limits.c sim_main.c sim_members.c
   sim_members_moments.c sim_node.c sim_notice.c
   sim_operator.c sim_options.c sim_policies.c sim_proxy.c sim_reads.c sim_resets.c sim_run.c sim_socket.c sim_space.c
-  sim_delivery.c sim_disk.c sim_schedules.c sim_state.c sim_status.c sim_store.c sim_stream.c sim_twin.c sim_upgrade.c
+  sim_delivery.c sim_disk.c sim_schedules.c sim_state.c sim_status.c sim_store.c sim_stream.c
+  sim_stream_bytes.c sim_twin.c sim_upgrade.c
   ../support/fake_raft_io.c ../support/fake_raft_disk.c ../support/fake_raft_net.c ../support/fake_log_disk.c)
 set_target_properties(coolbeans-sim PROPERTIES CB_WHOLE_PROGRAM ON RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 target_include_directories(coolbeans-sim PRIVATE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests)

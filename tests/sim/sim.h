@@ -11,6 +11,7 @@
  *     sim_call.c      calls between nodes          sim_twin.c    copies of their directories
  *     sim_stream.c    streams of proxies to nodes  sim_check.c   what must never be
  *     sim_calm.c      when nobody has a cause to wait
+ *     sim_leave.c     drains and handovers         sim_lasting.c degradations that stay
  *     sim_run.c       one run from begin to end    sim_main.c    many runs, each in a process
  *
  * Owns:     everything of one run. A run ends with its process: what a crash leaves behind in
@@ -36,103 +37,20 @@
 #include "proxy/engine/engine.h"
 #include "sim/sim_client.h"
 #include "sim/sim_counters.h"
+#include "sim/sim_options.h"
 #include "sim/sim_oracle.h"
 #include "support/fake_raft_io.h"
 #include "support/store_mem.h"
 
-#define SIM_NODES_MAX 7
-#define SIM_PROXIES_MAX 3
 #define SIM_EXIT_VIOLATION 3
 #define SIM_SKIP_MAX 256 /* faults of a run that --skip can name */
-
-/* Fault classes: a seed has some of them, `--without` masks them. X(symbol, name, what) */
-#define SIM_FAULTS(X)                                                                              \
-    X(LOSS, "loss", "messages between nodes are lost")                                             \
-    X(LATE, "late", "messages between nodes are overtaken")                                        \
-    X(TWICE, "twice", "messages between nodes come twice")                                         \
-    X(FLIP, "flip", "states on their way to a node are damaged")                                   \
-    X(STRANGER, "stranger", "messages of a node that is no member")                                \
-    X(PARTITION, "partition", "nodes and proxies cannot reach each other, both ways")              \
-    X(ONEWAY, "one-way", "nodes and proxies cannot be reached, but reach the others")              \
-    X(LAG, "lag", "one node is away so long that it needs a snapshot")                             \
-    X(CUT, "cut", "streams of proxies and links of nodes break with messages on the way")          \
-    X(GAP, "gap", "a message of a proxy to a node is left out")                                    \
-    X(CRASH, "crash", "nodes die and come back")                                                   \
-    X(CRASH_ALL, "crash-all", "all nodes die at once")                                             \
-    X(TORN, "torn", "a crash catches writes under way")                                            \
-    X(PAUSE, "pause", "nodes and proxies stand still")                                             \
-    X(SLOW_DISK, "slow-disk", "writes take up to a second")                                        \
-    X(DISK_FULL, "disk-full", "log and store of a node have no room")                              \
-    X(DISK_LOW, "disk-low", "disks have less room than is to be kept free")                        \
-    X(EIO, "eio", "a write of the log fails")                                                      \
-    X(ROT, "rot", "a log cannot be read, or has lost its end")                                     \
-    X(CLOCK, "clock", "wall clocks step, other clocks drift")                                      \
-    X(TRANSFER, "transfer", "leadership is handed over")                                           \
-    X(TIMELY, "timely", "crashes and cuts in the middle of elections and installs")                \
-    X(PROXY, "proxy", "proxies die and come back")                                                 \
-    X(CLIENT, "client", "connections of clients are reset")                                        \
-    X(COPY, "copy", "a node is started on a copy of the directory of a member")                    \
-    X(SLOW_LINK, "slow-link", "the links of a node carry few bytes a second")                      \
-    X(HUNG_DISK, "hung-disk", "the log or the database hangs, on one node or on all")              \
-    X(SMALL_DISK, "small-disk", "in some seeds: jobs of up to 4 MiB fill small disks")             \
-    X(BACKUP, "backup", "a slow backup keeps a copy of the state open")                            \
-    X(COMPACT, "compact", "all nodes are asked to compact")
-
-enum sim_fault {
-#define X(symbol, name, what) SIM_FAULT_##symbol,
-    SIM_FAULTS(X)
-#undef X
-        SIM_FAULT_COUNT
-};
-
-struct sim_options {
-    uint64_t seed;
-    uint32_t faults; /* bits of enum sim_fault */
-    uint32_t drawn;  /* those, and the ones that are masked */
-    uint32_t first;  /* nodes of the first list of members */
-    uint32_t nodes;  /* those, and machines to spare: members come and go then */
-    uint32_t proxies, clients;
-    uint32_t pace;         /* the clients' pauses are so many times as long */
-    uint64_t duration_ns;  /* of the safety phase */
-    uint64_t fault_gap_ns; /* between the beginnings of two faults, on average */
-    uint64_t log_bytes;
-    struct {
-        unsigned threshold, trailing;
-    } snapshots[SIM_NODES_MAX + 1]; /* by node */
-    unsigned inflight_max;
-    size_t part_size;    /* of a state on its way to a node */
-    uint32_t steps;      /* of an entry (jsm_set_steps); 0: as in a daemon */
-    size_t queue_bytes;  /* of a session's requests, before its stream is not read */
-    uint64_t body_cache; /* of each node */
-    uint32_t left_down;  /* nodes that stay away for a while after the faults: a minority */
-    uint64_t session_timeout_ns;
-    uint64_t net_ns, disk_ns; /* typical */
-    bool lmdb;
-    bool has_small_disks;
-    uint32_t job_size_max;
-    bool has_operator; /* tools take the maintenance lease and raise the next id */
-    /* They load jobs too, and some requests become conditional. A history of clients cannot explain
-     * that, so only the oracle and the answers are checked. */
-    bool has_loads;
-    bool has_policies;     /* they change what clients see, so the history is not checked either */
-    bool has_early_delete; /* at every proxy */
-    bool draws_small_limits;
-    bool has_small_limits; /* in the state machine; it has policies or applications too */
-    bool has_small_memory; /* the same, and without applications */
-    bool keeps_much;       /* the same, and its policies have long periods */
-    struct jsm_limits bounds;
-    bool draws_resets;
-    bool has_resets;     /* of disks (sim_resets.c); there are no clients then */
-    bool has_apps;       /* applications (sim_app.h) run instead of the random clients */
-    uint32_t old_level;  /* the feature level of members of an earlier release; 0: there are none */
-    uint64_t upgrade_ns; /* when their rolling upgrade begins; 0: any restart can upgrade one */
-};
 
 struct sim;
 struct sim_apps;
 struct sim_call;
 struct sim_calm;
 struct sim_delivery;
+struct sim_lasting;
 struct sim_node;
 struct sim_proxy;
 struct sim_resets;
@@ -185,6 +103,7 @@ struct sim_node {
     uint64_t db_file;          /* size of the database's file */
     uint64_t db_second;        /* size of an incoming state, or of a compaction's copy */
     bool db_is_hung;
+    uint64_t sync_ns;             /* of a disk that stays slow; otherwise 0 */
     struct core_state_ask backup; /* the next request; its address stands for the call */
     struct sim_put put;
     uint64_t successor;                 /* to which it has sent TimeoutNow in this event; 0: none */
@@ -216,6 +135,9 @@ struct sim_watch {
     uint64_t sent, delivered; /* serials of its reports */
 };
 
+/* How far a proxy's process is from its end (sim_leave.c). */
+enum sim_phase { SIM_SERVING, SIM_WITHHOLDING, SIM_DRAINING, SIM_QUIESCING, SIM_CLOSING };
+
 struct sim_proxy {
     struct sim *sim;
     uint32_t number;
@@ -228,11 +150,14 @@ struct sim_proxy {
     uint64_t instance;                           /* of the process, among all of the run */
     uint64_t node_of[ENGINE_NODES_MAX];          /* by the engine's number of it */
     uint64_t started;
-    uint64_t back_ns;   /* the end of its last gap: an attach, or a pause of a second or more */
-    uint32_t last_left; /* the connection whose client left last */
+    uint64_t bytes_per_s; /* of its link to the nodes; 0: bytes take no time */
+    uint64_t back_ns;     /* the end of its last gap: an attach, or a pause of a second or more */
+    uint32_t last_left;   /* the connection whose client left last */
     uint64_t left_ns, left_before_ns; /* when it left, and when the one before it left */
     struct sim_timer timer;
-    bool is_stopping;          /* it accepts no connection */
+    enum sim_phase phase;
+    uint64_t phase_ns; /* when that began */
+    uint64_t session;
     bool turn_is_due, is_turn; /* after each event but the turn itself comes a turn */
     char name[16];
     char address[32];
@@ -279,6 +204,7 @@ struct sim {
     struct sim_check *check;
     struct sim_answers *answers;
     struct sim_calm *calm;
+    struct sim_lasting *lasting; /* NULL unless a degradation stays right now */
     struct sim_apps *apps;
     struct sim_resets *resets; /* NULL without options.has_resets */
     uint64_t last_instance, last_incarnation;
@@ -305,16 +231,6 @@ struct sim {
     uint64_t clock_lost_ns;  /* ...and that it was late when it began anew, against that */
 };
 
-/* ---- sim_options.c ---- */
-
-void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without);
-void sim_options_use_small_disks(struct sim_options *o);
-void sim_options_use_apps(struct sim_options *o);
-void sim_options_use_small_limits(struct sim_options *o);
-void sim_options_use_resets(struct sim_options *o);
-void sim_options_use_members(struct sim_options *o);
-void sim_options_print(const struct sim_options *o);
-const char *sim_fault_name(enum sim_fault f);
 static inline bool sim_has(const struct sim *s, enum sim_fault f)
 {
     return (s->options.faults >> f & 1) != 0;
@@ -329,6 +245,12 @@ void sim_trace(struct sim *s, const char *fmt, ...) CB_PRINTF(2, 3);
 void sim_say(struct sim *s, const char *fmt, ...) CB_PRINTF(2, 3);
 void sim_note(struct sim *s, uint64_t a, uint64_t b);
 _Noreturn void sim_fail(struct sim *s, const char *property, const char *fmt, ...) CB_PRINTF(3, 4);
+/* Counts an excuse. Returns false for SIM_NO_EXCUSE. */
+static inline bool sim_excuse(struct sim *s, enum sim_excuse excuse)
+{
+    s->counters.excuses[excuse]++;
+    return excuse != SIM_NO_EXCUSE;
+}
 /* Faults may happen. */
 bool sim_is_safety(const struct sim *s);
 /* Runs it to its end; returns only when all was well. */
@@ -446,6 +368,8 @@ bool sim_apps_policies(struct sim *s, struct cb_buf *out);
 void sim_apps_begin(struct sim *s, uint64_t sent_ns);
 /* The proxy has exited, or has learnt that its session ended. */
 void sim_apps_session_ended(const struct sim_proxy *p);
+/* For the oracle's on_incident; `data` is the simulation. */
+void sim_apps_incident(void *data, enum model_incident what, uint64_t job);
 void sim_apps_stop(struct sim *s);
 void sim_apps_drain(struct sim *s);
 bool sim_apps_are_draining(const struct sim *s);
@@ -495,6 +419,14 @@ void sim_stream_down(struct sim_stream *st, const struct wire_to_proxy *m);
 bool sim_stream_node_can_send(const struct sim_stream *st);
 void sim_stream_end(struct sim_stream *st, enum proposer_end why, const char *text);
 void sim_stream_set_reading(struct sim_stream *st, bool on);
+/* In some runs a node understands, as far as proxies can tell, no more than 0.1.0. */
+bool sim_stream_has_first_revision(const struct sim_node *n);
+/* Returns NULL if the proxy has left the stream. */
+struct sim_proxy *sim_stream_proxy(const struct sim_stream *st);
+/* Returns when the proxy last observed data moving, or 0. */
+uint64_t sim_stream_progress_ns(const struct sim_stream *st);
+/* Returns the time since the node's host received any byte from the proxy. */
+uint64_t sim_stream_silent_ns(const struct sim_stream *st);
 /* By a fault: what is on the way is lost from some point on. */
 void sim_stream_break(struct sim_stream *st);
 /* By a fault that no gRPC has: one message on its way to the node is left out. */
@@ -525,13 +457,20 @@ void sim_notice_links_changed(struct sim *s);
 void sim_proxy_init(struct sim *s, uint32_t number);
 void sim_proxy_boot(struct sim_proxy *p);
 void sim_proxy_crash(struct sim_proxy *p);
-/* Begins a clean stop, as after SIGTERM. The process stays until sim_proxy_crash. */
-void sim_proxy_stop(struct sim_proxy *p);
+/* Replaces the engine by one that has done nothing yet, as after an exec. The sockets stay. */
+void sim_proxy_replace_engine(struct sim_proxy *p);
+/* Makes sure that a turn of its loop follows. */
+void sim_proxy_wake(struct sim_proxy *p);
+static inline bool sim_proxy_accepts(const struct sim_proxy *p)
+{
+    return p->engine != NULL && p->phase <= SIM_WITHHOLDING;
+}
 uint64_t sim_proxy_now(const struct sim_proxy *p);
 /* The engine's number of a node. */
 uint32_t sim_proxy_number_of(const struct sim_proxy *p, uint64_t node);
 /* From a stream. */
 void sim_proxy_message(struct sim_proxy *p, struct sim_stream *st, struct cb_span bytes);
+void sim_proxy_progress(struct sim_proxy *p, struct sim_stream *st);
 void sim_proxy_writable(struct sim_proxy *p, struct sim_stream *st);
 void sim_proxy_stream_closed(struct sim_proxy *p,
                              struct sim_stream *st,
@@ -575,6 +514,8 @@ void sim_faults_state_sent(struct sim *s);
 void sim_faults_handed_over(struct sim_node *n);
 /* A node has stored its vote for another. */
 void sim_faults_voted(struct sim *s, uint64_t voter, uint64_t candidate);
+/* The proxy has written DELETED to a client before the cluster has that delete. */
+void sim_faults_deleted(struct sim_proxy *p);
 /* The node sends AppendEntries. */
 void sim_faults_entries_sent(struct sim_node *n, const struct raft_message *m);
 
@@ -645,6 +586,8 @@ void sim_answers_looked(struct sim_answers *a, uint64_t instance, const struct w
 void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r);
 /* Returns how often a proxy has withheld the job, because its reservation had ended. */
 uint64_t sim_answers_withheld(const struct sim_answers *a, uint64_t job);
+/* A proxy has logged that the early delete of this job may have failed. */
+void sim_answers_delete_in_doubt(struct sim_answers *a, uint64_t job);
 void sim_answers_check(struct sim *s);
 
 /* ---- sim_reads.c ---- */
@@ -678,6 +621,9 @@ void sim_calm_not_before(struct sim *s, uint64_t ns);
 void sim_calm_excuse(struct sim *s, uint32_t conn);
 /* The proxy closes its clients, since it heard of no leader for too long. */
 void sim_calm_gives_up(const struct sim_proxy *p, const char *why);
+/* Returns the longest time since `from_ns` in which nothing was in the proxy's way. */
+uint64_t sim_calm_longest_ns(const struct sim_proxy *p, uint64_t from_ns);
+void sim_calm_drops_puts(const struct sim_proxy *p);
 void sim_calm_causes(struct sim *s, struct hist_causes *out);
 
 /* ---- sim_check.c ---- */

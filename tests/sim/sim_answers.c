@@ -56,7 +56,8 @@ struct sim_answers {
     size_t n_bindings, cap_bindings;
     struct look *looks;
     size_t n_looks, cap_looks;
-    struct cb_map grants; /* by conn_key */
+    struct cb_map grants;           /* by conn_key */
+    struct cb_map deletes_in_doubt; /* by job */
 };
 
 static void *room(void *array, size_t n, size_t *cap, size_t size)
@@ -442,6 +443,24 @@ static size_t place_of_result(const struct sim *s,
 
 /* ---- --early-delete (P4) ---- */
 
+void sim_answers_delete_in_doubt(struct sim_answers *a, uint64_t job)
+{
+    if (cb_map_get(&a->deletes_in_doubt, job) == NULL) {
+        cb_map_put(&a->deletes_in_doubt, job, a);
+    }
+}
+
+/* An operator can only repeat a lost delete if the proxy logs it, which a dead one cannot do. */
+static void check_reported(struct sim *s, uint64_t instance, uint64_t job)
+{
+    for (const struct sim_proxy *p = s->proxies; p < s->proxies + s->options.proxies; p++) {
+        if (p->instance == instance && cb_map_get(&s->answers->deletes_in_doubt, job) == NULL) {
+            sim_fail(s, "P4", "%s does not report that the early delete of job %" PRIu64 " is lost",
+                     p->name, job);
+        }
+    }
+}
+
 /* The log can lack an acknowledged delete only if its session has ended. */
 static bool has_lost_session(const struct sim *s, uint64_t instance)
 {
@@ -479,7 +498,10 @@ static void take_early_delete(struct sim *s,
                  r->id, r->conn);
     }
     s->counters.early_deletes++;
-    s->counters.early_deletes_lost += e == NULL || e->outcome != JSM_DELETED;
+    if (e == NULL || e->outcome != JSM_DELETED) {
+        check_reported(s, b->instance, r->id);
+        sim_excuse(s, SIM_EXCUSE_early_delete_lost);
+    }
     r->result = e != NULL ? expected(e) : HIST_UNKNOWN;
     uint64_t at_ns = e != NULL ? e->at_ns : HIST_NEVER;
     /* The replies that the proxy gave by itself meanwhile keep their place behind it. */

@@ -120,12 +120,17 @@ record(struct app *a, const struct app_command *c, struct app_reply *r, const ch
         c->put->answered_ns = sim_now(a->sim);
         c->put->id = app_is(r, "INSERTED") ? r->id : 0;
     } else if (app_is(r, "RESERVED")) {
+        uint64_t withheld_ns = sim_socket_withheld_ns(a->socket);
+        if (withheld_ns != 0 && c->sent_ns > withheld_ns) {
+            sim_fail(a->sim, "P35", "a reserve gets a job although its proxy withholds jobs");
+        }
         a->run = app_saw(a, SEEN_RUN, r->id, r->body);
         a->run->asked_ns = c->sent_ns;
         a->held_id = r->id;
     } else if (app_is(r, "TOUCHED") || app_is(r, "RELEASED") || app_is(r, "BURIED")) {
         CB_ASSERT(a->run->id == c->id);
         a->run->held_until_ns = c->sent_ns;
+        a->run->buried_ns = app_is(r, "BURIED") ? sim_now(a->sim) : 0;
     } else if (app_is(r, "OK")) {
         r->stats = record_stats(a, c, text);
     }
@@ -266,6 +271,16 @@ static void lost(void *user, bool by_proxy)
 
 static const struct sim_socket_ops socket_ops = {received, lost, NULL};
 
+static bool is_confined(const struct app *a)
+{
+    return a->tube->ns[0] != '\0' && !a->is_operator;
+}
+
+const char *app_tube(const struct app *a, const char *name)
+{
+    return is_confined(a) ? name + strlen(a->tube->ns) + 1 : name;
+}
+
 static struct app_command *add_command(struct app *a, app_answered *then, const char *text)
 {
     CB_ASSERT(a->n_sent < APP_PIPELINE_MAX);
@@ -284,7 +299,7 @@ static bool connect_once(struct app *a)
     if (a->socket != NULL) {
         return true;
     }
-    bool is_home_up = a->home != NULL && a->home->engine != NULL && !a->home->is_stopping;
+    bool is_home_up = a->home != NULL && sim_proxy_accepts(a->home);
     a->proxy = is_home_up ? a->home : sim_socket_pick_proxy(a->sim);
     if (a->proxy == NULL) {
         app_after(a, MILLIS(100), MILLIS(500), a->recover);
@@ -295,12 +310,15 @@ static bool connect_once(struct app *a)
     *a->conn = (struct seen_conn){.next = *conns, .closed_ns = SEEN_NEVER};
     *conns = a->conn;
     a->socket = sim_socket_open(a->proxy, &socket_ops, a);
+    if (is_confined(a)) {
+        sim_socket_confine(a->socket, a->tube->ns);
+    }
     a->expects_close = false;
     char text[TEXT_MAX];
-    snprintf(text, sizeof text, "use %s\r\n", a->tube->name);
+    snprintf(text, sizeof text, "use %s\r\n", app_tube(a, a->tube->name));
     (void)add_command(a, NULL, text);
     if (a->is_worker) {
-        snprintf(text, sizeof text, "watch %s\r\n", a->tube->name);
+        snprintf(text, sizeof text, "watch %s\r\n", app_tube(a, a->tube->name));
         (void)add_command(a, NULL, text);
     }
     return true;

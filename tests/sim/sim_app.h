@@ -5,20 +5,22 @@
  *
  *     sim_apps.c          the tubes, policies and applications of a run
  *     sim_app.c           connections, commands and their records
- *     sim_app_producer.c  sim_app_worker.c  sim_app_tool.c  sim_app_sequence.c   the habits
+ *     sim_app_producer.c  sim_app_worker.c  sim_app_tool.c  sim_app_sequence.c
+ *     sim_app_neighbor.c  the habits
  *
  * Owns:     the applications, which last until the run ends.
  * Threads:  one. */
 #ifndef CB_TESTS_SIM_SIM_APP_H
 #define CB_TESTS_SIM_SIM_APP_H
 
+#include "common/base/cb_map.h"
 #include "sim/sim_faults_internal.h"
 #include "sim/sim_seen.h"
 #include "sim/sim_socket.h"
 
 #define APP_TUBES_MAX 4
 #define APP_PIPELINE_MAX 16
-#define APP_JOBS_MAX 4 /* that one connection runs at once */
+#define APP_JOBS_MAX 6 /* that one connection runs at once */
 
 struct app;
 
@@ -44,7 +46,8 @@ struct app {
     struct seen_tube *tube;
     struct app *next;
     bool is_worker, is_stopped;
-    uint64_t timer; /* rises when the timer is set or cancelled */
+    bool is_operator; /* it does not connect to its tube's namespace */
+    uint64_t timer;   /* rises when the timer is set or cancelled */
     /* The step after a lost connection, or after `patience_ns` without a reply. */
     app_step *recover;
     uint64_t patience_ns;
@@ -91,6 +94,7 @@ struct sim_apps {
     struct seen_tube tubes[APP_TUBES_MAX];
     uint32_t n_tubes;
     struct app *all;
+    struct cb_map incidents; /* a list of struct seen_incident for each job */
     bool have_begun;
     uint32_t drains; /* that have not finished */
     struct {
@@ -105,6 +109,8 @@ struct app *app_create(struct sim *s, struct seen_tube *t);
 /* Runs `step` after a random time in that range. It replaces the previous timer. */
 void app_after(struct app *a, uint64_t min_ns, uint64_t max_ns, app_step *step);
 void app_send(struct app *a, app_answered *then, const char *fmt, ...) CB_PRINTF(3, 4);
+/* Returns the name by which the application knows that tube. */
+const char *app_tube(const struct app *a, const char *name);
 /* Puts a job in the application's tube, and resends it a few times if no reply arrives. */
 void app_put(
     struct app *a, struct seen_body body, uint32_t delay_s, app_answered *then, app_step *give_up);
@@ -133,6 +139,8 @@ void app_start_multi_worker(struct sim *s, struct seen_tube *t);
 void app_start_sequences(struct sim *s, struct seen_tube *t);
 void app_start_console(struct sim *s, struct seen_tube *t);
 void app_start_clearer(struct sim *s, struct seen_tube *t);
+/* A client of another namespace, which tries the ids of the tube's jobs. */
+void app_start_neighbor(struct sim *s, struct seen_tube *t);
 void app_start_drain(struct sim *s, struct seen_tube *t);
 
 #endif

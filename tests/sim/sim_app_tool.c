@@ -20,7 +20,8 @@ enum { BURIED = 2, DEAD_LETTERS = 3, PLACE_COUNT = 6 };
 static void peek(struct app *a, app_answered *then)
 {
     const struct place *p = &places[a->place];
-    app_send(a, NULL, "use %s", p->is_dead_letters ? a->tube->failed_name : a->tube->name);
+    app_send(a, NULL, "use %s",
+             app_tube(a, p->is_dead_letters ? a->tube->failed_name : a->tube->name));
     app_send(a, then, "%s", p->peek);
 }
 
@@ -60,7 +61,7 @@ static void on_failed_stats(struct app *a, const struct app_reply *r)
     if (a->style == KICKS && a->place == BURIED) {
         app_send(a, on_returned, "kick-job %" PRIu64, a->job_id);
     } else {
-        app_send(a, NULL, "use %s", a->tube->name);
+        app_send(a, NULL, "use %s", app_tube(a, a->tube->name));
         app_put(a, a->job_body, 0, on_moved, visit_later);
     }
 }
@@ -71,7 +72,7 @@ static void on_failed_found(struct app *a, const struct app_reply *r)
         visit_later(a);
         return;
     }
-    (void)app_saw(a, SEEN_FAILED, r->id, r->body);
+    app_saw(a, SEEN_FAILED, r->id, r->body)->peeked_ns = a->place == BURIED ? a->job_ns : 0;
     a->job_id = r->id;
     a->job_body = r->body;
     app_send(a, on_failed_stats, "stats-job %" PRIu64, r->id);
@@ -81,6 +82,7 @@ static void visit(struct app *a)
 {
     a->recover = visit_later;
     a->place = sim_one_in(a->sim, 2) ? BURIED : DEAD_LETTERS;
+    a->job_ns = sim_now(a->sim);
     peek(a, on_failed_found);
 }
 
@@ -176,6 +178,7 @@ void app_start_clearer(struct sim *s, struct seen_tube *t)
 {
     struct app *a = app_create(s, t);
     a->style = CLEARS;
+    a->is_operator = true;
     end_round(a);
 }
 
@@ -183,6 +186,7 @@ void app_start_drain(struct sim *s, struct seen_tube *t)
 {
     struct app *a = app_create(s, t);
     a->style = DRAINS;
+    a->is_operator = true;
     a->is_worker = seen_policy(t, CB_POLICY_GROUP) > 0;
     a->job_ns = sim_now(s);
     s->apps->drains++;

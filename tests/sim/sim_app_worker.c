@@ -31,7 +31,7 @@ static void send_error(struct app *a)
     if (a->socket != NULL) {
         app_send(a, NULL, "use " CB_ERRORS_TUBE);
         app_send(a, on_error_sent, "put 0 0 1 %d\r\n%s", len, body);
-        app_send(a, NULL, "use %s", a->tube->name);
+        app_send(a, NULL, "use %s", app_tube(a, a->tube->name));
     }
 }
 
@@ -127,6 +127,11 @@ static void succeed_or_fail(struct app *a)
     case 7:
         app_close(a);
         app_after(a, 0, MILLIS(500), delete_job);
+        break;
+    case 8: /* it swallows an exception, leaves the job to its TTR, and may sleep */
+        s->counters.app_abandoned++;
+        app_after(a, SECONDS(a->tube->ttr_s) / 2, SECONDS(sim_one_in(s, 2) ? 20 : a->tube->ttr_s),
+                  reserve);
         break;
     default:
         delete_job(a);

@@ -64,10 +64,21 @@ static void draw_group_rules(struct sim *s, struct seen_tube *t)
     t->rules = r;
 }
 
+/* A third of the tubes is in one of two namespaces. */
+static void name_tube(struct sim *s, struct seen_tube *t, const char name[static 8])
+{
+    const char *ns = !sim_one_in(s, 3) ? "" : sim_one_in(s, 2) ? "shop" : "blog";
+    const char *slash = ns[0] != '\0' ? "/" : "";
+    snprintf(t->ns, sizeof t->ns, "%s", ns);
+    snprintf(t->name, sizeof t->name, "%s%s%s", ns, slash, name);
+    snprintf(t->failed_name, sizeof t->failed_name, "%s%s%s-failed", ns, slash, name);
+}
+
 static void draw_tube(struct sim *s, struct seen_tube *t, uint32_t number)
 {
-    snprintf(t->name, sizeof t->name, "app%u", number);
-    snprintf(t->failed_name, sizeof t->failed_name, "app%u-failed", number);
+    char name[8];
+    snprintf(name, sizeof name, "app%u", number % APP_TUBES_MAX);
+    name_tube(s, t, name);
     t->ttr_s = (uint32_t[]){1, 1, 2, 8}[sim_between(s, 0, 3)];
     draw_duplicates(s, t);
     t->is_poisoned = t->policy.values[CB_POLICY_UNIQUE].text.len > 0 && sim_one_in(s, 4);
@@ -94,8 +105,7 @@ static void draw_careful_tube(struct sim *s, struct seen_tube *t)
 {
     t->use = (enum seen_use)sim_between(s, SEEN_ANY_HABITS, SEEN_EQUAL_JOBS);
     t->use = t->use == SEEN_ANY_HABITS ? SEEN_LEDGER : t->use;
-    snprintf(t->name, sizeof t->name, "careful");
-    snprintf(t->failed_name, sizeof t->failed_name, "careful-failed");
+    name_tube(s, t, "careful");
     t->ttr_s = sim_one_in(s, 2) ? 2 : 6;
     /* So that a run can outlast the session of a crashed proxy. */
     if (t->use == SEEN_LEDGER && sim_has(s, SIM_FAULT_PROXY) && sim_one_in(s, 2)) {
@@ -173,6 +183,9 @@ static void say_tube(struct sim *s, const struct seen_tube *t)
 static void populate(struct sim *s, struct seen_tube *t)
 {
     say_tube(s, t);
+    if (sim_one_in(s, 4)) {
+        app_start_neighbor(s, t);
+    }
     if (t->use != SEEN_ANY_HABITS) {
         app_start_sequences(s, t);
         return;
@@ -224,6 +237,34 @@ void sim_apps_session_ended(const struct sim_proxy *p)
         c->proxy_confirmed_ns = confirmed_ns;
     }
     apps->proxies[p->number].conns = NULL;
+}
+
+struct seen_incident {
+    struct seen_incident *earlier;
+    enum model_incident what;
+    uint64_t at_ns;
+};
+
+void sim_apps_incident(void *data, enum model_incident what, uint64_t job)
+{
+    struct sim *s = data;
+    if (s->options.has_apps) {
+        const struct seen_incident i = {cb_map_remove(&s->apps->incidents, job), what, sim_now(s)};
+        cb_map_put(&s->apps->incidents, job, cb_memdup(&i, sizeof i));
+    }
+}
+
+uint64_t seen_incident_ns(const struct sim *s,
+                          enum model_incident what,
+                          uint64_t job,
+                          uint64_t from_ns,
+                          uint64_t until_ns)
+{
+    const struct seen_incident *i = cb_map_get(&s->apps->incidents, job);
+    while (i != NULL && !(i->what == what && from_ns <= i->at_ns && i->at_ns <= until_ns)) {
+        i = i->earlier;
+    }
+    return i != NULL ? i->at_ns : 0;
 }
 
 void sim_apps_stop(struct sim *s)

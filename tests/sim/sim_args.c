@@ -23,6 +23,7 @@ const char sim_args_usage[] =
     "  --small-limits every seed has small limits, instead of about one in six\n"
     "  --members      every seed adds and removes members at bad moments, with no other fault\n"
     "  --resets       every seed resets disks, instead of one in eight\n"
+    "  --lasting      every seed has a degradation that stays, instead of one in six\n"
     "  --early-delete every seed's proxies have that option, instead of one in three\n"
     "  --json FILE    writes what was counted\n"
     "  --stop-at-first ends a series at the first seed that fails\n"
@@ -59,6 +60,7 @@ static const struct {
     {"small-limits", FLAG, AT(has_small_limits)},
     {"members", FLAG, AT(has_members)},
     {"early-delete", FLAG, AT(has_early_delete)},
+    {"lasting", FLAG, AT(has_lasting)},
     {"resets", FLAG, AT(has_resets)},
     {"history", TEXT, AT(history)},
     {"here", FLAG, AT(is_here)},

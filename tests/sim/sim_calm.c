@@ -5,9 +5,10 @@
 #include <inttypes.h>
 
 #include "common/base/cb_hash.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
-#include "node/proposer/prop_internal.h"
 #include "sim/sim.h"
+#include "sim/sim_lasting.h"
 
 #define LOOK_NS (20 * CB_NS_PER_MS)
 /* The part of its session's timeout after which a proxy closes its clients (design D3), less what
@@ -17,6 +18,7 @@
 
 struct stretch {
     uint64_t from_ns, until_ns;
+    uint64_t delay_ns; /* that a lasting degradation may add to a wait */
 };
 
 struct proxy_calm {
@@ -126,41 +128,21 @@ static uint32_t core_of(struct sim *s, const struct sim_proxy *p)
 static uint64_t disturbances(const struct sim *s)
 {
     const struct sim_counters *c = &s->counters;
-    return c->crashes + c->deaths + c->partitions + c->switches + c->splits + c->votes_split +
-           c->pauses + c->transfers + c->streams_cut + c->links_reset + c->messages_left_out +
-           c->requests_left_out + c->proxy_crashes + c->members_added + c->members_voting +
-           c->members_removed;
-}
-
-static bool has_waiting_loan(const struct budget_pool *pool)
-{
-    return pool->small.n_waiting + pool->large.n_waiting > 0;
-}
-
-/* A proxy that is frozen or cut off keeps the memory that it has borrowed (ADR 34). With the tiny
- * budgets here, one such proxy can hold what the others wait for. */
-static bool is_loan_stuck(struct sim *s)
-{
-    const struct sim_node *leader = sim_leader(s);
-    if (leader == NULL) {
-        return false;
-    }
-    bool is_any_away = false;
-    for (uint32_t i = 0; i < s->options.proxies; i++) {
-        const struct sim_proxy *p = &s->proxies[i];
-        is_any_away |= p->process.paused_until_ns > sim_now(s) ||
-                       is_cut(s, (unsigned)leader->id, sim_place_of_proxy(p));
-    }
-    const struct prop_flow *f = &core_proposer(leader->core)->flow;
-    return is_any_away && (has_waiting_loan(&f->requests) || has_waiting_loan(&f->replies));
+    return c->crashes + c->deaths + c->partitions + c->switches + c->splits + c->pauses +
+           c->transfers + c->streams_cut + c->links_reset + c->messages_left_out +
+           c->requests_left_out + c->proxy_crashes + c->handovers + c->members_added +
+           c->members_voting + c->members_removed;
 }
 
 /* What the calm is like; 0: there is none. */
 static uint64_t calm_of(struct sim *s, const struct sim_proxy *p)
 {
     const struct fake_net_faults *net = fake_world_net(s->world);
+    if (s->lasting != NULL) {
+        return sim_lasting_calm(s, p);
+    }
     if (p->engine == NULL || p->process.paused_until_ns > sim_now(s) || net->lost > 0 ||
-        net->late > 0 || net->held > 0 || sim_now(s) < s->calm->not_before_ns || is_loan_stuck(s)) {
+        net->late > 0 || net->held > 0 || sim_now(s) < s->calm->not_before_ns) {
         return 0;
     }
     uint32_t nodes = core_of(s, p);
@@ -177,7 +159,7 @@ static void look_at(struct sim *s, const struct sim_proxy *p, struct proxy_calm 
             c->cap = c->cap == 0 ? 64 : 2 * c->cap;
             c->list = cb_realloc(c->list, c->cap * sizeof c->list[0]);
         }
-        c->list[c->n++] = (struct stretch){now, now};
+        c->list[c->n++] = (struct stretch){now, now, sim_lasting_delay_ns(s)};
     }
     if (seen != 0) {
         s->counters.calm_ms += (now - c->list[c->n - 1].until_ns) / CB_NS_PER_MS;
@@ -209,7 +191,7 @@ static uint64_t longest(const struct proxy_calm *c, uint64_t from_ns, uint64_t u
     for (size_t i = c->n; i > 0 && c->list[i - 1].until_ns > from_ns; i--) {
         uint64_t from = c->list[i - 1].from_ns > from_ns ? c->list[i - 1].from_ns : from_ns;
         uint64_t until = c->list[i - 1].until_ns < until_ns ? c->list[i - 1].until_ns : until_ns;
-        most = until > from && until - from > most ? until - from : most;
+        most = cb_max(most, cb_excess(until, from + c->list[i - 1].delay_ns));
     }
     return most;
 }
@@ -236,17 +218,31 @@ void sim_calm_excuse(struct sim *s, uint32_t conn)
     s->calm->conns[conn].is_excused = true;
 }
 
-void sim_calm_gives_up(const struct sim_proxy *p, const char *why)
+uint64_t sim_calm_longest_ns(const struct sim_proxy *p, uint64_t from_ns)
+{
+    return longest(&p->sim->calm->proxies[p->number], from_ns, sim_now(p->sim));
+}
+
+static void check_gives_up(const struct sim_proxy *p, const char *why, uint64_t within)
 {
     struct sim *s = p->sim;
-    uint64_t within = FENCE_NS(s->options.session_timeout_ns);
-    uint64_t from = sim_now(s) > within ? sim_now(s) - within : 0;
-    uint64_t calm = longest(&s->calm->proxies[p->number], from, sim_now(s));
+    uint64_t calm = sim_calm_longest_ns(p, cb_excess(sim_now(s), within));
     if (calm > SIM_CALM_STALL_MAX_NS) {
         sim_fail(s, "P14",
                  "%s closes its clients (%s), though nothing was in its way for %" PRIu64 " ms",
                  p->name, why, calm / CB_NS_PER_MS);
     }
+}
+
+void sim_calm_gives_up(const struct sim_proxy *p, const char *why)
+{
+    check_gives_up(p, why, FENCE_NS(p->sim->options.session_timeout_ns));
+}
+
+/* That needs only an outage in progress, not one that has lasted for the whole lease. */
+void sim_calm_drops_puts(const struct sim_proxy *p)
+{
+    check_gives_up(p, "puts dropped", SIM_CALM_STALL_MAX_NS + CB_NS_PER_S);
 }
 
 static uint64_t without_cause_ns(void *data, uint32_t conn, uint64_t from_ns, uint64_t until_ns)

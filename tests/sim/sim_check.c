@@ -173,6 +173,7 @@ void sim_check_start(struct sim *s)
         .on_result = sim_answers_result,
         .on_given_away = given_away,
         .on_closed_grant = sim_answers_closed_grant,
+        .on_incident = sim_apps_incident,
     };
     s->answers = sim_answers_create();
     s->check = cb_calloc(1, sizeof *s->check);
@@ -290,7 +291,8 @@ static void check_history(struct sim *s)
         .clock_error_ns = sim_has(s, SIM_FAULT_CLOCK) ? 8 * CB_NS_PER_S : 2 * CB_NS_PER_S,
         .closes_allowed = UINT64_MAX,
         /* A proxy that stands still cannot close what it has to close. */
-        .close_notice_ns = sim_has(s, SIM_FAULT_PAUSE) ? 0 : CB_NS_PER_S,
+        .close_notice_ns =
+            sim_has(s, SIM_FAULT_PAUSE) || sim_has(s, SIM_FAULT_HANDOVER) ? 0 : CB_NS_PER_S,
     };
     if (s->options.faults == 0) {
         options = (struct hist_check_options){

@@ -178,6 +178,7 @@ void sim_conn_open(struct sim *s)
         *sim_client_profile((uint32_t)sim_between(s, 0, sim_client_profile_count - 1));
     profile.too_big = profile.too_big && s->options.job_size_max == CB_JOB_SIZE_DEFAULT;
     profile.hoards = s->options.has_small_limits && profile.tubes == SC_TUBES_MAX;
+    profile.body_max = s->options.has_freeze ? 16 * CB_KIB : profile.body_max;
     profile.think_ns_max *= s->options.pace;
     c->client = sim_client_create(s->shared, &profile, &env, sim_socket_number(c->socket),
                                   sim_between(s, 0, UINT64_MAX - 1), sim_now(s));

@@ -79,38 +79,26 @@
     X(app_moves, "failed jobs that a console moved by put and delete")                             \
     X(app_cleared, "jobs that an operator cleared")                                                \
     X(app_late_runs, "runs that outlasted their TTR")                                              \
+    X(app_abandoned, "jobs that a worker left to their TTR")                                       \
     X(app_deletes_behind, "deletes that a worker sent behind its reserve")                         \
     X(app_deletes_probed, "deletes of which another connection checked the effect")                \
     X(app_doomed_grants, "jobs that went to another connection of a dying worker")                 \
     X(app_poisoned_tubes, "unique tubes whose worker always died")                                 \
     X(p22_puts, "acknowledged puts of applications")                                               \
     X(p22_other_id, "of those, puts that ran under another id")                                    \
-    X(p22_duplicates, "excused as duplicates within dedup-window")                                 \
-    X(p22_after_unanswered, "excused by an equal put that got no reply")                           \
-    X(p22_after_unconfirmed, "excused by an equal put whose proxy failed within 2 s")              \
-    X(p22_after_reset, "excused by an equal put whose client read the reply, and then reset")      \
     X(early_deletes, "deletes whose client read the reply before the log had them")                \
-    X(early_deletes_lost, "those that had no effect, because their session or TTR ended first")    \
-    X(p22_expired, "excused because expire deletes jobs of the tube")                              \
     X(p29_at_limit, "reservations with which workers held as many jobs as the group allows")       \
     X(p30_pairs, "pairs of puts that waited together in an ordered group")                         \
+    X(p30_expiries, "expiries that were compared with a buried job of the same ordered group")     \
     X(p31_drained, "jobs that the final drain reserved from a tube with groups")                   \
     X(p32_effects, "effects on ordered accounts")                                                  \
     X(p32_after_loss, "of those, by a worker that had lost its connection")                        \
-    X(p32_overran, "out of order, because the worker overran its TTR")                             \
-    X(p32_closed, "out of order, because the worker's own side ended its connection")              \
-    X(p32_slow_reply, "out of order, because a slow reply had used up the TTR")                    \
     X(p33_runs, "runs of keys whose bodies are updated")                                           \
+    X(p36_tries, "commands on the ids of another namespace")                                       \
     X(late_puts, "puts that were kept aside because their resends came first")                     \
-    X(effects_at_limit, "jobs that came back out of turn, in a seed with small limits")            \
-    X(late_puts_unreported, "puts that came back late, and whose session then ended")              \
     X(grants_repeated, "grants that a proxy had confirmed after a gap")                            \
     X(grants_withheld, "grants that had ended by then")                                            \
-    X(p23_withheld, "statistics that count such a grant as a run")                                 \
     X(p23_stats, "statistics of jobs that were compared with their runs")                          \
-    X(p23_unread, "of those, excused by a reply that arrived and was not read")                    \
-    X(p23_session_ended, "excused by a reserve whose session ended")                               \
-    X(p23_timed_out, "excused by a TTR that expired before the close was reported")                \
     X(reserves_ahead, "pipelined reserves that found no job")                                      \
     X(tubes_noted, "changes of tubes that went without a request")                                 \
     X(grants_uncounted, "grants that reached no client and did not count")                         \
@@ -153,6 +141,12 @@
     X(messages_left_out, "messages to a node left out of a stream")                                \
     X(requests_left_out, "requests left out of a message to a node")                               \
     X(proxy_stops, "proxies stopped cleanly")                                                      \
+    X(drains, "proxies that drained their clients")                                                \
+    X(drained_connections, "connections that a drain closed because they were idle")               \
+    X(withholdings, "proxies that withheld jobs before a drain")                                   \
+    X(handovers, "proxies that handed over to their next process")                                 \
+    X(inherited_connections, "connections that such a process took over")                          \
+    X(confined_connections, "connections to a namespace")                                          \
     X(proxy_crashes, "proxies killed")                                                             \
     X(fences, "proxies that closed their clients because of silence")                              \
     X(sessions_lost, "proxies whose session had ended")                                            \
@@ -183,6 +177,15 @@
     X(copies_refused, "copies of a directory that ended before they took part")                    \
     X(exchanges_unknown, "questions that an old program wanted in parts")                          \
     X(links_slow, "times the links of a node carried few bytes")                                   \
+    X(streams_slow, "times the link of a proxy carried few bytes")                                 \
+    X(streams_stalled, "streams cancelled because others waited for their memory")                 \
+    X(progress_events, "times a proxy observed data moving on its stream")                         \
+    X(lasting_slow_disks, "runs in which disks stayed slow")                                       \
+    X(lasting_slow_links, "runs in which the links of a node or proxy stayed slow")                \
+    X(lasting_freezes, "runs in which a proxy stayed frozen")                                      \
+    X(lasting_failures, "runs in which a member stayed dead, hung, full or partly cut off")        \
+    X(verdicts_tested, "members killed because the status allowed it")                             \
+    X(verdicts_refused, "runs in which the status did not allow that")                             \
     X(members_voting, "those of them that got a vote")                                             \
     X(members_removed, "members removed")                                                          \
     X(members_changed_twice, "changes asked for while one lay in the log of the leader before")    \
@@ -194,10 +197,19 @@
     X(left_down, "nodes that the others had to do without at the end")                             \
     X(events, "events")
 
+enum sim_excuse {
+    SIM_NO_EXCUSE,
+#define SIM_EXCUSE(name, property, cause) SIM_EXCUSE_##name,
+#include "sim/sim_excuses.def"
+#undef SIM_EXCUSE
+    SIM_EXCUSE_END
+};
+
 struct sim_counters {
 #define X(name, what) uint64_t name;
     SIM_COUNTERS(X)
 #undef X
+    uint64_t excuses[SIM_EXCUSE_END];
 };
 
 #endif

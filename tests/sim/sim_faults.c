@@ -6,6 +6,7 @@
 
 #include "common/base/cb_mem.h"
 #include "sim/sim_faults_internal.h"
+#include "sim/sim_leave.h"
 
 #define STEP_BACK_MAX_NS SECONDS(3600)
 #define STEP_ON_MAX_NS SECONDS(3600)
@@ -129,30 +130,46 @@ static void boot_proxy(struct sim *s, unsigned who, uint64_t what)
     }
 }
 
-/* The stop may be complete by now, or at any step of it. */
-static void restart_proxy(struct sim *s, unsigned who, uint64_t instance)
+static void crash_proxy(struct sim_proxy *p)
 {
-    struct sim_proxy *p = &s->proxies[who];
-    if (p->engine != NULL && p->instance == instance) {
-        sim_proxy_crash(p);
-        sim_proxy_boot(p);
-    }
+    struct sim *s = p->sim;
+    s->counters.proxy_crashes++;
+    sim_proxy_crash(p);
+    uint64_t ns = sim_one_in(s, 2) ? 0 : sim_between(s, 0, 2 * s->options.session_timeout_ns);
+    sim_fault_mend_in(s, ns, boot_proxy, p->number, 0);
 }
 
 /* Comes back at once: so that what it has forgotten matters in the same term. */
 static void do_proxy(struct sim *s)
 {
     struct sim_proxy *p = sim_fault_any_proxy(s);
-    if (p->engine != NULL && !p->is_stopping && s->options.seed % 3 == 1 && sim_one_in(s, 2)) {
-        s->counters.proxy_stops++;
-        sim_proxy_stop(p);
-        sim_fault_mend_in(s, sim_between(s, 0, sim_one_in(s, 2) ? MILLIS(20) : SECONDS(2)),
-                          restart_proxy, p->number, p->instance);
+    if (sim_proxy_accepts(p) && s->options.seed % 3 == 1 && sim_one_in(s, 2)) {
+        sim_leave_stop(p);
     } else if (p->engine != NULL) {
-        s->counters.proxy_crashes++;
-        sim_proxy_crash(p);
-        uint64_t ns = sim_one_in(s, 2) ? 0 : sim_between(s, 0, 2 * s->options.session_timeout_ns);
-        sim_fault_mend_in(s, ns, boot_proxy, p->number, 0);
+        crash_proxy(p);
+    }
+}
+
+static void on_early_delete(void *arg)
+{
+    struct sim_proxy *p = arg;
+    struct sim *s = p->sim;
+    if (!sim_is_safety(s) || p->engine == NULL) {
+        return;
+    }
+    if (sim_one_in(s, 2)) {
+        crash_proxy(p);
+    } else {
+        sim_fault_cut_for(s, sim_place_of_proxy(p), SIM_CUT_IN | SIM_CUT_OUT,
+                          sim_between(s, SECONDS(3), SECONDS(15)));
+    }
+}
+
+void sim_faults_deleted(struct sim_proxy *p)
+{
+    struct sim *s = p->sim;
+    if (s->options.has_early_delete && sim_has(s, SIM_FAULT_PROXY) && sim_one_in(s, 5)) {
+        sim_at(s, sim_now(s), on_early_delete, p);
     }
 }
 
@@ -292,6 +309,8 @@ static void (*const what_to_do[SIM_FAULT_COUNT])(struct sim *s) = {
     [SIM_FAULT_TRANSFER] = do_transfer,
     [SIM_FAULT_TIMELY] = sim_fault_crash_shortly,
     [SIM_FAULT_PROXY] = do_proxy,
+    [SIM_FAULT_HANDOVER] = sim_leave_hand_over,
+    [SIM_FAULT_DRAIN] = sim_leave_drain,
     [SIM_FAULT_CLIENT] = do_client,
     [SIM_FAULT_COPY] = sim_fault_copy,
     [SIM_FAULT_SLOW_LINK] = sim_fault_slow_link,
@@ -402,10 +421,11 @@ void sim_faults_end(struct sim *s)
         mend_node(&s->nodes[id]);
     }
     for (uint32_t i = 0; i < s->options.proxies; i++) {
-        if (s->proxies[i].is_stopping) {
-            restart_proxy(s, i, s->proxies[i].instance);
+        if (s->proxies[i].engine != NULL && s->proxies[i].phase != SIM_SERVING) {
+            sim_proxy_crash(&s->proxies[i]);
         }
         boot_proxy(s, i, 0);
+        s->proxies[i].bytes_per_s = 0;
     }
     sim_fault_links_changed(s);
 }

@@ -260,11 +260,30 @@ static void mend_slow_link(struct sim *s, unsigned who, uint64_t what)
     s->nodes[who].fake->bytes_per_s = 0;
 }
 
+static void mend_slow_proxy(struct sim *s, unsigned who, uint64_t what)
+{
+    (void)what;
+    s->proxies[who].bytes_per_s = 0;
+}
+
+/* The largest job of a run takes 1 to 8 s, which can be longer than any timeout of a stream. */
+static void slow_down_proxy(struct sim *s, uint64_t ns)
+{
+    struct sim_proxy *p = sim_fault_any_proxy(s);
+    p->bytes_per_s = sim_between(s, 8 * CB_KIB, 64 * CB_KIB);
+    s->counters.streams_slow++;
+    sim_fault_mend_in(s, ns, mend_slow_proxy, p->number, 0);
+}
+
 /* From 0.5 to 5 Mbit/s: the largest job of a run takes a tenth of a second to a second. */
 void sim_fault_slow_link(struct sim *s)
 {
     struct sim_node *n = sim_fault_any_node(s);
     uint64_t ns = sim_between(s, SECONDS(1), SECONDS(20));
+    if (sim_one_in(s, 3)) {
+        slow_down_proxy(s, ns);
+        return;
+    }
     n->fake->bytes_per_s = sim_between(s, 64 * CB_KIB, 640 * CB_KIB);
     s->counters.links_slow++;
     sim_calm_not_before(s, sim_now(s) + ns + FAKE_QUEUE_NS);

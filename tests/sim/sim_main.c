@@ -109,15 +109,22 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
     if (a->has_apps) {
         sim_options_use_apps(&o);
     }
+    if (a->has_lasting) {
+        o.nodes = o.first = o.first == 1 ? 3 : o.first;
+        o.has_policies = o.has_apps = o.has_loads = o.draws_small_limits = false;
+    }
     if (a->has_members) {
         sim_options_use_members(&o);
     }
     bool has_theme = a->has_members || a->has_small_disks || a->has_policies || a->has_apps ||
-                     a->has_small_limits;
+                     a->has_small_limits || a->has_lasting;
     if (a->has_resets || (o.draws_resets && !has_theme)) {
         sim_options_use_resets(&o);
     } else if (a->has_small_limits || o.draws_small_limits) {
         sim_options_use_small_limits(&o);
+    }
+    if (a->has_lasting || o.draws_lasting) {
+        sim_options_use_lasting(&o);
     }
     sim_upgrade_draw(&o);
     reduce(a, &o);
@@ -253,6 +260,10 @@ static void each_counter(const struct report *r, counter_fn fn, void *ctx)
 #define X(name, what) fn(ctx, "sim." #name, r->sim.name, what);
     SIM_COUNTERS(X)
 #undef X
+#define SIM_EXCUSE(name, property, cause)                                                          \
+    fn(ctx, "excuse." #name, r->sim.excuses[SIM_EXCUSE_##name], #property ": " cause);
+#include "sim/sim_excuses.def"
+#undef SIM_EXCUSE
 #define X(name, what) fn(ctx, "replica." #name, r->replica.name, what);
     REPLICA_COUNTERS(X)
 #undef X

@@ -147,7 +147,8 @@ static void on_work(void *arg)
     struct work *w = arg;
     struct sim *s = w->node->sim;
     w->run(w->arg);
-    uint64_t most = sim_one_in(s, 30) && s->options.faults != 0 ? LONG_WORK_NS : WORK_NS;
+    bool may_be_long = s->options.faults != 0 && s->lasting == NULL;
+    uint64_t most = sim_one_in(s, 30) && may_be_long ? LONG_WORK_NS : WORK_NS;
     uint64_t done_ns = sim_now(s) + sim_between(s, 0, most);
     if (most == LONG_WORK_NS) {
         sim_calm_not_before(s, done_ns); /* the leader's disk: it goes on leading */
@@ -185,6 +186,12 @@ static void stream_set_reading(void *data, void *owner, bool on)
 {
     (void)data;
     sim_stream_set_reading(owner, on);
+}
+
+static uint64_t stream_silent_ns(void *data, void *owner)
+{
+    (void)data;
+    return sim_stream_silent_ns(owner);
 }
 
 static void serving(void *data, bool is_serving)
@@ -349,6 +356,7 @@ static void make_core(struct sim_node *n)
         .stream_can_send = stream_can_send,
         .stream_end = stream_end,
         .stream_set_reading = stream_set_reading,
+        .stream_silent_ns = stream_silent_ns,
         .serving = serving,
         .led = led,
         .differs = on_differs,

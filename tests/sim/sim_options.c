@@ -1,9 +1,14 @@
-/* What a seed is like. */
+#include "sim/sim_options.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "model/model.h"
 #include "sim/sim.h"
+
+#define DEFAULT_SESSION_TIMEOUT_NS (30 * CB_NS_PER_S)
+/* So that a degraded proxy and a healthy one are both likely to have a client. */
+#define LASTING_CLIENTS_MIN 5
 
 static const char *const fault_names[SIM_FAULT_COUNT] = {
 #define X(symbol, name, what) name,
@@ -24,7 +29,8 @@ static uint64_t between(struct cb_rng *rng, uint64_t min, uint64_t max)
 /* Some seeds have one class of fault alone, a few none, most have half of them. */
 static uint32_t draw_faults(struct cb_rng *rng)
 {
-    uint32_t all = (1u << SIM_FAULT_COUNT) - 1;
+    _Static_assert(SIM_FAULT_COUNT <= 32, "each class is a bit");
+    uint32_t all = (uint32_t)((UINT64_C(1) << SIM_FAULT_COUNT) - 1);
     switch (cb_rng_below(rng, 10)) {
     case 0:
         return 1u << cb_rng_below(rng, SIM_FAULT_COUNT);
@@ -133,6 +139,22 @@ void sim_options_use_resets(struct sim_options *o)
     o->has_policies = o->has_apps = o->draws_small_limits = false;
 }
 
+void sim_options_use_lasting(struct sim_options *o)
+{
+    o->has_lasting = o->nodes == o->first && o->first > 1 && !o->has_small_disks &&
+                     !o->has_policies && !o->has_apps && !o->has_loads && !o->has_resets;
+    if (o->has_lasting) {
+        o->session_timeout_ns = DEFAULT_SESSION_TIMEOUT_NS;
+        o->duration_ns /= 3;
+        o->left_down = 0;
+        o->proxies = SIM_PROXIES_MAX;
+        o->clients = o->clients < LASTING_CLIENTS_MIN ? LASTING_CLIENTS_MIN : o->clients;
+        o->has_freeze = o->seed % 10 < 3;
+        o->queue_bytes = o->has_freeze ? 2 * CB_KIB : o->queue_bytes;
+        o->faults |= 1u << SIM_FAULT_PAUSE; /* for the history's check; it is not drawn */
+    }
+}
+
 void sim_options_use_members(struct sim_options *o)
 {
     o->first = o->seed % 2 == 0 ? 1 : 3;
@@ -177,6 +199,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
     o->draws_small_limits = (o->has_policies || o->has_apps) && cb_rng_chance(&rng, 1, 3);
     o->draws_resets = cb_rng_chance(&rng, 1, 8);
     o->has_early_delete = cb_rng_chance(&rng, 1, 3);
+    o->draws_lasting = cb_rng_chance(&rng, 2, 3);
 }
 
 void sim_options_print(const struct sim_options *o)
@@ -212,6 +235,7 @@ void sim_options_print(const struct sim_options *o)
            : o->has_operator ? "; leases"
                              : "");
     printf("%s", o->has_early_delete ? "; early deletes" : "");
+    printf("%s", o->has_lasting ? "; a degradation stays" : "");
     if (o->old_level != 0) {
         printf("; old members have feature level %u", o->old_level);
     }

@@ -312,6 +312,12 @@ void sim_oracle_compare(struct sim_oracle *o, uint64_t node, const struct jsm *m
 
 /* ---- life ---- */
 
+static void pass_incident(void *data, enum model_incident what, uint64_t job)
+{
+    const struct sim_oracle *o = data;
+    o->env.on_incident(o->env.data, what, job);
+}
+
 struct sim_oracle *sim_oracle_create(const struct sim_oracle_env *env)
 {
     struct sim_oracle *o = cb_calloc(1, sizeof *o);
@@ -322,6 +328,7 @@ struct sim_oracle *sim_oracle_create(const struct sim_oracle_env *env)
     o->model->steps_max = env->steps != 0 ? env->steps : o->model->steps_max;
     o->model->on_answer = sim_oracle_answered;
     o->model->on_closed_grant = sim_oracle_closed_grant;
+    o->model->on_incident = env->on_incident != NULL ? pass_incident : NULL;
     o->model->on_answer_data = o;
     entry_decoder_init(&o->decoder);
     append_mark(o, (struct sim_oracle_mark){.log_digest = jsm_log_digest(fresh)});

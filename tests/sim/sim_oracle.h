@@ -16,6 +16,7 @@
 #define CB_TESTS_SIM_SIM_ORACLE_H
 
 #include "common/base/cb_span.h"
+#include "model/model.h"
 #include "node/jsm/jsm.h"
 
 struct sim_oracle;
@@ -38,6 +39,7 @@ struct sim_oracle_env {
     /* NULL, or as the model's. */
     void (*on_closed_grant)(
         void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
+    void (*on_incident)(void *data, enum model_incident what, uint64_t job);
 };
 
 struct sim_oracle_counters {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "sim/sim.h"
+#include "sim/sim_leave.h"
 
 #define TURN_MAX_NS 100000
 
@@ -40,6 +41,7 @@ static void on_turn(void *arg)
     sim_sockets_turn(p);
     engine_flush(p->engine, sim_proxy_now(p));
     sim_sockets_turn(p); /* what a fence has closed */
+    sim_leave_step(p);
     set_timer(p);
 }
 
@@ -55,6 +57,11 @@ static void after_event(void *ctx)
                 sim_drop_nothing, p);
     }
     p->is_turn = false;
+}
+
+void sim_proxy_wake(struct sim_proxy *p)
+{
+    fake_at(&p->process, sim_now(p->sim), sim_drop_nothing, sim_drop_nothing, NULL);
 }
 
 /* ---- what the engine asks for ---- */
@@ -131,6 +138,15 @@ static void facts(void *ctx, struct bs_stats *out)
     out->platform = "simulated";
 }
 
+/* A proxy that left a slow stream would send the same large job again and again. */
+static void check_silence(const struct sim_proxy *p)
+{
+    uint64_t progress_ns = p->stream != NULL ? sim_stream_progress_ns(p->stream) : 0;
+    if (progress_ns > p->back_ns && sim_now(p->sim) < progress_ns + CB_NS_PER_S) {
+        sim_fail(p->sim, "P14", "%s leaves a stream on which data still moves", p->name);
+    }
+}
+
 static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t number, const char *text)
 {
     struct sim_proxy *p = ctx;
@@ -141,12 +157,14 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
         sim_trace(p->sim, "%s attached to n%u, session %" PRIu64, p->name, id, number);
         sim_answers_session(p->sim->answers, number, p->instance);
         p->back_ns = sim_now(p->sim);
+        p->session = number;
         break;
     case ENGINE_NOTE_STREAM_ENDED:
         sim_trace(p->sim, "%s lost its stream to n%u: %s", p->name, id, text);
         break;
     case ENGINE_NOTE_STREAM_SILENT:
         sim_trace(p->sim, "%s leaves n%u, which says nothing", p->name, id);
+        check_silence(p);
         break;
     case ENGINE_NOTE_STREAM_LEFT:
         sim_trace(p->sim, "%s leaves n%u: another leads term %" PRIu64, p->name, id, number);
@@ -157,11 +175,13 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
     case ENGINE_NOTE_NO_NAMESPACES:
     case ENGINE_NOTE_FORBIDDEN:
     case ENGINE_NOTE_PUT_REFUSED:
+        break;
     case ENGINE_NOTE_DELETE_IN_DOUBT:
+        sim_answers_delete_in_doubt(p->sim->answers, number);
         break;
     case ENGINE_NOTE_PUTS_DROPPED:
         sim_trace(p->sim, "%s drops %" PRIu64 " puts", p->name, number);
-        sim_calm_gives_up(p, "puts dropped");
+        sim_calm_drops_puts(p);
         sim_sockets_given_up(p);
         break;
     case ENGINE_NOTE_FENCED:
@@ -208,6 +228,15 @@ void sim_proxy_message(struct sim_proxy *p, struct sim_stream *st, struct cb_spa
                           sim_proxy_now(p));
 }
 
+void sim_proxy_progress(struct sim_proxy *p, struct sim_stream *st)
+{
+    if (p->stream == st) {
+        p->sim->counters.progress_events++;
+        engine_stream_progress(p->engine, sim_proxy_number_of(p, sim_stream_node_number(st) + 1),
+                               sim_proxy_now(p));
+    }
+}
+
 void sim_proxy_writable(struct sim_proxy *p, struct sim_stream *st)
 {
     if (p->stream == st) {
@@ -230,7 +259,7 @@ void sim_proxy_stream_closed(struct sim_proxy *p,
 
 /* ---- life ---- */
 
-void sim_proxy_boot(struct sim_proxy *p)
+static void create_engine(struct sim_proxy *p, uint64_t cluster)
 {
     const char *nodes[SIM_NODES_MAX];
     struct sim *s = p->sim;
@@ -246,6 +275,7 @@ void sim_proxy_boot(struct sim_proxy *p)
         .random = random,
         .nodes = nodes,
         .n_nodes = n_nodes,
+        .cluster = cluster,
         .job_size_max = s->options.job_size_max,
         .seed = sim_between(s, 1, UINT64_MAX / 2),
     };
@@ -261,24 +291,28 @@ void sim_proxy_boot(struct sim_proxy *p)
         .note = note,
     };
     sim_sockets_ops(&ops);
-    sim_trace(s, "%s boots", p->name);
-    fake_process_start(&p->process);
-    p->turn_is_due = p->is_turn = p->is_stopping = false;
+    p->phase = SIM_SERVING;
     p->timer.at_ns = UINT64_MAX;
-    p->instance = ++s->last_instance;
-    p->conns_opened = 0;
     p->engine = engine_create(&config, &ops, sim_proxy_now(p));
     engine_set_early_delete(p->engine, s->options.has_early_delete);
+}
+
+void sim_proxy_boot(struct sim_proxy *p)
+{
+    sim_trace(p->sim, "%s boots", p->name);
+    fake_process_start(&p->process);
+    p->turn_is_due = p->is_turn = false;
+    p->instance = ++p->sim->last_instance;
+    p->conns_opened = p->session = 0;
+    create_engine(p, 0);
     after_event(p);
 }
 
-void sim_proxy_stop(struct sim_proxy *p)
+void sim_proxy_replace_engine(struct sim_proxy *p)
 {
-    sim_trace(p->sim, "%s stops", p->name);
-    p->is_stopping = true;
-    engine_stop(p->engine, sim_proxy_now(p));
-    sim_sockets_given_up(p);
-    after_event(p);
+    sim_stream_of_proxy_lost(p);
+    sim_notice_proxy_lost(p);
+    create_engine(p, engine_cluster(p->engine));
 }
 
 void sim_proxy_crash(struct sim_proxy *p)

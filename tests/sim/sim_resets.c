@@ -186,15 +186,15 @@ static void on_check(void *arg)
 }
 
 /* A proxy that was cut off while the cluster grew may know only a member that is now outvoted. */
-static bool proxy_knows_healthy_member(const struct sim *s)
+static enum sim_excuse excuse_proxy(const struct sim *s)
 {
     for (uint32_t i = 0; i < ENGINE_NODES_MAX; i++) {
         uint64_t id = s->proxies[0].node_of[i];
-        if (id != 0 && is_healthy(&s->nodes[id])) {
-            return true;
+        if (id != 0 && !s->nodes[id].is_retired) {
+            return SIM_NO_EXCUSE;
         }
     }
-    return false;
+    return SIM_EXCUSE_known_members_outvoted;
 }
 
 /* A session's id is the index of its entry. One without a proxy has expired by now. */
@@ -205,7 +205,7 @@ static void check_proxy(struct sim_node *leader)
     while (id > 0 && jsm_session_get(machine, id) == NULL) {
         id--;
     }
-    if (id == 0 && proxy_knows_healthy_member(leader->sim)) {
+    if (id == 0 && !sim_excuse(leader->sim, excuse_proxy(leader->sim))) {
         sim_fail(leader->sim, "P17", "the proxy does not follow the leader %s", leader->name);
     }
 }

@@ -11,6 +11,7 @@
 #include "common/sys/cb_log.h"
 #include "proxy/engine/engine_handover.h"
 #include "sim/sim.h"
+#include "sim/sim_lasting.h"
 
 #define CONVERGE_NS (120 * CB_NS_PER_S)
 /* One client takes thousands of jobs one by one, through the slowest disks and networks that are
@@ -18,6 +19,8 @@
 #define DRAIN_NS (600 * CB_NS_PER_S)
 /* After resets the members may never converge, so such a run has a fixed end. */
 #define SETTLE_NS (30 * CB_NS_PER_S)
+/* Outlasts the pauses and timeouts that the last faults have left behind. */
+#define RECOVERY_NS (21 * CB_NS_PER_S)
 #define TEXT_MAX 4000
 
 uint64_t sim_now(const struct sim *s)
@@ -240,6 +243,21 @@ static void must_become_quiet(struct sim *s, uint64_t within_ns, const char *wha
     }
 }
 
+static bool is_mended(struct sim *s)
+{
+    return s->lasting == NULL;
+}
+
+static void run_degraded(struct sim *s)
+{
+    (void)run_until(s, sim_now(s) + RECOVERY_NS, NULL);
+    if (!run_until(s, sim_now(s) + CONVERGE_NS, sim_has_converged)) {
+        sim_fail(s, "P17", "the members do not converge while the clients work");
+    }
+    sim_lasting_begin(s);
+    (void)run_until(s, UINT64_MAX - 1, is_mended);
+}
+
 void sim_run(struct sim *s, const struct sim_options *o, bool verbose)
 {
     char dir[64];
@@ -263,6 +281,9 @@ void sim_run(struct sim *s, const struct sim_options *o, bool verbose)
         (void)run_until(s, sim_now(s) + SETTLE_NS, NULL);
         sim_resets_end(s);
         return;
+    }
+    if (o->has_lasting) {
+        run_degraded(s);
     }
     sim_conns_wind_down(s);
     sim_apps_stop(s);

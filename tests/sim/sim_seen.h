@@ -1,5 +1,5 @@
 /* What the applications of a run sent and read, and the properties that follow from that alone.
- * No check reads the log, the state machine or the reference model.
+ * The log only explains an excuse: no check takes its rule from the reference model.
  *
  * Owns:     the records, which last until the run ends. Each list has its newest record first.
  * Threads:  one. */
@@ -69,6 +69,9 @@ struct seen_job {
     uint64_t asked_ns, at_ns;
     uint64_t held_until_ns; /* when the last successful touch, release or bury was sent */
 
+    uint64_t buried_ns; /* when its worker read BURIED; 0: it did not */
+    uint64_t peeked_ns; /* when the peek-buried that found it was sent; 0: none did */
+
     /* Only of a careful worker's run. */
     const struct seen_conn *conn;
     uint64_t effect_ns; /* 0: it had none */
@@ -114,7 +117,8 @@ enum seen_use {
 /* A tube together with its dead-letter tube. */
 struct seen_tube {
     enum seen_use use;
-    char name[16], failed_name[24];
+    char ns[8];                     /* of its applications; empty: none */
+    char name[24], failed_name[32]; /* as the cluster knows them */
     struct cb_policy policy;
     uint32_t ttr_s;
     bool is_poisoned; /* all its puts have one unique key, and its only worker always dies */
@@ -132,6 +136,14 @@ static inline uint64_t seen_policy(const struct seen_tube *t, enum cb_policy_key
 {
     return t->policy.values[key].n;
 }
+
+/* Returns the last time in that range at which the log did this to the job, or 0. Only an excuse
+ * may depend on it, and the time of an expiry, which no client can observe. */
+uint64_t seen_incident_ns(const struct sim *s,
+                          enum model_incident what,
+                          uint64_t job,
+                          uint64_t from_ns,
+                          uint64_t until_ns);
 
 /* P22: each acknowledged put is followed by a run. */
 void seen_check_puts(struct sim *s, struct seen_tube *t);

@@ -74,10 +74,11 @@ static void check(struct sim *s, struct seen_tube *t, const struct seen_stats *x
                  x->at_ns / CB_NS_PER_MS, x->id, t->name, x->reserves, x->attempts, runs);
     }
     s->counters.p23_stats++;
-    s->counters.p23_withheld += withheld > 0;
-    s->counters.p23_unread += cb_max(reserves, attempts) > read && runs > read;
-    s->counters.p23_session_ended += orphaned > 0;
-    s->counters.p23_timed_out += timed_out > 0;
+    (void)sim_excuse(s, withheld > 0 ? SIM_EXCUSE_withheld : SIM_NO_EXCUSE);
+    bool needs_unread = cb_max(reserves, attempts) > read && runs > read;
+    (void)sim_excuse(s, needs_unread ? SIM_EXCUSE_reply_unread : SIM_NO_EXCUSE);
+    (void)sim_excuse(s, orphaned > 0 ? SIM_EXCUSE_session_ended : SIM_NO_EXCUSE);
+    (void)sim_excuse(s, timed_out > 0 ? SIM_EXCUSE_timed_out : SIM_NO_EXCUSE);
 }
 
 void seen_check_attempts(struct sim *s, struct seen_tube *t)

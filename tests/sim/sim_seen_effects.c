@@ -1,9 +1,7 @@
 /* What careful applications (sim_app_sequence.c) rely on.
  *
  * P32: the effects of an ordered account follow the order of its puts.
- * P33: under on-duplicate=update, no worker gets a body that an acknowledged put has replaced.
- *
- * Each exception has a counter. */
+ * P33: under on-duplicate=update, no worker gets a body that an acknowledged put has replaced. */
 #include <inttypes.h>
 
 #include "sim/sim_seen.h"
@@ -16,69 +14,67 @@ static bool is_newer(struct seen_body a, struct seen_body b)
     return a.key == b.key && a.version > b.version;
 }
 
-/* Returns the counter of the excuse for a job that came back out of turn, or NULL. */
-static uint64_t *excuse_return(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+static bool has_orphaned_put(const struct seen_tube *t, struct seen_body body)
 {
-    /* Beyond JSM_LIMIT_BLAMED_JOBS, a bulk requeue applies no policy. */
-    if (s->counters.limit_BLAMED_JOBS > 0) {
-        return &s->counters.effects_at_limit;
+    const struct seen_put *p = t->puts;
+    while (p != NULL && !(seen_is_equal(p->body, body) && p->answered_ns == SEEN_NEVER &&
+                          p->conn->is_orphaned)) {
+        p = p->next;
     }
-    if (t->use == SEEN_VERSIONS) {
-        return NULL; /* a late put is refused there */
-    }
-    for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
-        if (!seen_is_equal(p->body, run->body)) {
-            continue;
-        }
-        if (p->id == run->id) {
-            return NULL;
-        }
-    }
-    for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
-        if (!seen_is_equal(p->body, run->body) || p->answered_ns != SEEN_NEVER) {
-            continue;
-        }
-        /* The table of recent puts shrinks with these limits, and counts no hit. */
-        if (s->options.has_small_limits) {
-            return &s->counters.effects_at_limit;
-        }
-        if (p->conn->is_orphaned) {
-            return &s->counters.late_puts_unreported;
-        }
-    }
-    return NULL;
+    return p != NULL;
 }
 
-/* Returns the counter of the excuse for a run that went on after its job had returned, or NULL. */
-static uint64_t *excuse_run(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+/* Returns the excuse for a job that came back out of turn. `until_ns` is when that was seen. */
+static enum sim_excuse excuse_return(const struct sim *s,
+                                     const struct seen_tube *t,
+                                     const struct seen_job *run,
+                                     uint64_t until_ns)
+{
+    if (seen_incident_ns(s, MODEL_REQUEUED_IN_BULK, run->id, 0, until_ns) != 0) {
+        return SIM_EXCUSE_requeued_in_bulk;
+    }
+    if (t->use == SEEN_VERSIONS) {
+        return SIM_NO_EXCUSE; /* a late put is refused there */
+    }
+    if (seen_incident_ns(s, MODEL_LATE_PUT_AT_LIMIT, run->id, 0, until_ns) != 0) {
+        return SIM_EXCUSE_late_put_at_limit;
+    }
+    return seen_incident_ns(s, MODEL_LATE_PUT_RELEASED, run->id, 0, until_ns) != 0 &&
+                   has_orphaned_put(t, run->body)
+               ? SIM_EXCUSE_late_put_unreported
+               : SIM_NO_EXCUSE;
+}
+
+/* Returns the excuse for a run that went on after its job had returned. */
+static enum sim_excuse excuse_run(const struct seen_tube *t, const struct seen_job *run)
 {
     uint64_t ttr_ns = t->ttr_s * CB_NS_PER_S;
     if (run->effect_ns + TTR_MARGIN_NS > run->at_ns + ttr_ns) {
-        return &s->counters.p32_overran;
+        return SIM_EXCUSE_overran;
     }
     if (run->has_closed || run->conn->was_reset) {
-        return &s->counters.p32_closed;
+        return SIM_EXCUSE_worker_closed;
     }
     if (!run->is_from_before_gap && run->effect_ns + TTR_MARGIN_NS > run->granted_ns + ttr_ns) {
-        return &s->counters.p32_slow_reply;
+        return SIM_EXCUSE_slow_reply;
     }
-    return NULL;
+    return SIM_NO_EXCUSE;
 }
 
-static uint64_t *
-excuse_late_effect(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+static enum sim_excuse
+excuse_late_effect(const struct sim *s, const struct seen_tube *t, const struct seen_job *run)
 {
-    uint64_t *counter = excuse_run(s, t, run);
+    enum sim_excuse excuse = excuse_run(t, run);
     /* The job of a lost connection waits for any client's delete, so also for that of an earlier
      * worker who overran. No server can tell the two apart. */
     for (const struct seen_job *other = t->jobs;
-         other != NULL && counter == NULL && run->has_lost_conn; other = other->next) {
+         other != NULL && excuse == SIM_NO_EXCUSE && run->has_lost_conn; other = other->next) {
         if (other->id == run->id && other->at_ns < run->at_ns && other->effect_ns != 0 &&
             other->effect_ns < run->effect_ns) {
-            counter = excuse_run(s, t, other);
+            excuse = excuse_run(t, other);
         }
     }
-    return counter != NULL ? counter : excuse_return(s, t, run);
+    return excuse != SIM_NO_EXCUSE ? excuse : excuse_return(s, t, run, run->effect_ns);
 }
 
 static void check_order(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
@@ -93,15 +89,13 @@ static void check_order(struct sim *s, const struct seen_tube *t, const struct s
     if (later == NULL) {
         return;
     }
-    uint64_t *counter = excuse_late_effect(s, t, run);
-    if (counter == NULL) {
+    if (!sim_excuse(s, excuse_late_effect(s, t, run))) {
         sim_fail(s, "P32",
                  "account %u of %s got entry %u from job %" PRIu64 " at %" PRIu64
                  " ms, after entry %u",
                  run->body.key, t->name, run->body.version, run->id, run->effect_ns / CB_NS_PER_MS,
                  later->body.version);
     }
-    ++*counter;
 }
 
 static void check_body(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
@@ -115,8 +109,7 @@ static void check_body(struct sim *s, const struct seen_tube *t, const struct se
     if (newer == NULL) {
         return;
     }
-    uint64_t *counter = excuse_return(s, t, run);
-    if (counter == NULL) {
+    if (!sim_excuse(s, excuse_return(s, t, run, run->at_ns))) {
         sim_fail(s, "P33",
                  "at %" PRIu64 " ms, job %" PRIu64
                  " of %s ran version %u of key %u, which version %u "
@@ -124,7 +117,6 @@ static void check_body(struct sim *s, const struct seen_tube *t, const struct se
                  run->at_ns / CB_NS_PER_MS, run->id, t->name, run->body.version, run->body.key,
                  newer->body.version, newer->answered_ns / CB_NS_PER_MS);
     }
-    ++*counter;
 }
 
 void seen_check_effects(struct sim *s, const struct seen_tube *t)

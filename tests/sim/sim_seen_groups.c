@@ -1,5 +1,6 @@
 /* P29: workers never hold more jobs of a group than its limit.
- * P30: no job of an ordered group runs or fails before the last run of an earlier put's job.
+ * P30: no job of an ordered group runs or fails before the last run of an earlier put's job, and
+ *      none expires while such a job is buried.
  *
  * A client knows only that an event lay between its command and the reply, so both checks use what
  * is certain for every such moment. */
@@ -75,7 +76,7 @@ static bool has_place(const struct seen_tube *t, const struct seen_put *p)
 }
 
 /* Finds the times between which the put's job was certainly at the front of its group. */
-static void find_turn(const struct seen_tube *t, struct seen_put *p)
+static void find_turn(struct sim *s, const struct seen_tube *t, struct seen_put *p)
 {
     for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
         if (j->id != p->id || j->how == SEEN_CLEARED) {
@@ -85,8 +86,9 @@ static void find_turn(const struct seen_tube *t, struct seen_put *p)
         if (is_run) {
             p->unfinished_ns = cb_max(p->unfinished_ns, cb_max(j->asked_ns, j->held_until_ns));
         }
-        if (!is_run && seen_policy(t, CB_POLICY_EXPIRE) > 0) {
-            continue; /* it can have expired while it waited for its turn */
+        if (!is_run && seen_incident_ns(s, MODEL_EXPIRED, j->id, 0, j->at_ns) != 0) {
+            (void)sim_excuse(s, SIM_EXCUSE_expired_in_line); /* check_expiry covers it instead */
+            continue;
         }
         /* A job can have failed at any time before it was found. */
         uint64_t from_ns = is_run ? j->asked_ns : 0;
@@ -114,6 +116,43 @@ static void check_order(struct sim *s, const struct seen_tube *t, const struct s
     }
 }
 
+/* Returns true if the job was buried before that time, and was still buried afterwards. */
+static bool was_buried_at(const struct seen_tube *t, uint64_t id, uint64_t at_ns)
+{
+    const struct seen_job *before = NULL, *after = NULL;
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        if (j->id == id && j->at_ns > at_ns) {
+            after = j;
+        } else if (j->id == id && before == NULL && j->how != SEEN_FAILED) {
+            before = j;
+        } else if (j->id == id && before == NULL) {
+            return false; /* the console can have kicked it */
+        }
+    }
+    return before != NULL && before->buried_ns != 0 && before->buried_ns < at_ns && after != NULL &&
+           after->peeked_ns > at_ns;
+}
+
+static void check_expiry(struct sim *s, const struct seen_tube *t, const struct seen_put *later)
+{
+    uint64_t expired_ns = seen_incident_ns(s, MODEL_EXPIRED, later->id, 0, SEEN_NEVER);
+    if (expired_ns == 0 || !weakest_rules(t, 0, expired_ns).is_ordered || !has_place(t, later) ||
+        seen_incident_ns(s, MODEL_EXPIRED, later->id, 0, expired_ns - 1) != 0) {
+        return;
+    }
+    for (const struct seen_put *p = later->next; p != NULL; p = p->next) {
+        if (p->answered_ns >= later->sent_ns || p->id == later->id ||
+            !share_group(p->body, later->body) || !has_place(t, p)) {
+            continue;
+        }
+        s->counters.p30_expiries++;
+        if (was_buried_at(t, p->id, expired_ns)) {
+            sim_fail(s, "P30", "job %" PRIu64 " of %s expired behind the buried job %" PRIu64,
+                     later->id, t->name, p->id);
+        }
+    }
+}
+
 void seen_check_groups(struct sim *s, struct seen_tube *t)
 {
     if (seen_policy(t, CB_POLICY_GROUP) == 0) {
@@ -127,12 +166,13 @@ void seen_check_groups(struct sim *s, struct seen_tube *t)
     for (struct seen_put *p = t->puts; p != NULL; p = p->next) {
         p->started_ns = SEEN_NEVER;
         if (has_place(t, p)) {
-            find_turn(t, p);
+            find_turn(s, t, p);
         }
     }
     for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
         if (p->started_ns != SEEN_NEVER) {
             check_order(s, t, p);
         }
+        check_expiry(s, t, p);
     }
 }

@@ -1,8 +1,7 @@
 /* P22: each acknowledged put is followed by a run, unless its job is still there or was cleared.
  *
  * A put and its resends are one put, which begins with the first transmission. In most tubes each
- * put needs a job of its own. Under `unique` or `dedup-window`, puts may share a job. Each excuse
- * has a counter. */
+ * put needs a job of its own. Under `unique` or `dedup-window`, puts may share a job. */
 #include <inttypes.h>
 
 #include "common/base/cb_map.h"
@@ -161,8 +160,10 @@ static bool may_be_remembered(const struct sim *s,
         }
     }
     /* A late put gets the id of an equal one, whatever became of that job. */
-    bool may_be_late = window == CB_POLICY_RESEND_WINDOW && s->counters.late_puts > 0;
-    if (!may_be_late && last != NULL && (last->how == SEEN_FAILED || last->how == SEEN_CLEARED)) {
+    bool is_late =
+        window == CB_POLICY_RESEND_WINDOW &&
+        seen_incident_ns(s, MODEL_LATE_PUT_MATCHED, p->id, p->sent_ns, p->answered_ns) != 0;
+    if (!is_late && last != NULL && (last->how == SEEN_FAILED || last->how == SEEN_CLEARED)) {
         return false;
     }
     uint64_t seen_ns = first_seen_ns(t, p);
@@ -219,22 +220,28 @@ may_be_duplicate(const struct sim *s, const struct seen_tube *t, const struct se
     return may_be_remembered(s, t, p, CB_POLICY_DEDUP_WINDOW);
 }
 
-/* Returns the counter of the put's excuse, or NULL. */
-static uint64_t *excuse(struct sim *s, struct seen_tube *t, const struct seen_put *p)
+/* A put that was kept aside, or whose job a later put replaced, ends in a job with another id. */
+static bool has_expired(const struct sim *s, const struct seen_tube *t, const struct seen_put *p)
+{
+    bool is_lost = seen_incident_ns(s, MODEL_EXPIRED, p->id, 0, SEEN_NEVER) != 0;
+    bool may_have_moved = seen_policy(t, CB_POLICY_UNIQUE) > 0 || shares_id(t, p);
+    return seen_policy(t, CB_POLICY_EXPIRE) > 0 && seen_policy(t, CB_POLICY_DEAD_LETTER) == 0 &&
+           (is_lost || may_have_moved);
+}
+
+static enum sim_excuse excuse(const struct sim *s, struct seen_tube *t, const struct seen_put *p)
 {
     if (may_be_duplicate(s, t, p)) {
-        return &s->counters.p22_duplicates;
+        return SIM_EXCUSE_duplicate;
     }
     const struct seen_put *q =
         may_be_remembered(s, t, p, CB_POLICY_RESEND_WINDOW) ? take_doubt(t, p) : NULL;
     if (q != NULL) {
-        return q->answered_ns == SEEN_NEVER ? &s->counters.p22_after_unanswered
-               : q->conn->was_reset         ? &s->counters.p22_after_reset
-                                            : &s->counters.p22_after_unconfirmed;
+        return q->answered_ns == SEEN_NEVER ? SIM_EXCUSE_equal_put_unanswered
+               : q->conn->was_reset         ? SIM_EXCUSE_equal_put_reset
+                                            : SIM_EXCUSE_equal_put_unconfirmed;
     }
-    bool deletes =
-        seen_policy(t, CB_POLICY_EXPIRE) > 0 && seen_policy(t, CB_POLICY_DEAD_LETTER) == 0;
-    return deletes ? &s->counters.p22_expired : NULL;
+    return has_expired(s, t, p) ? SIM_EXCUSE_expired : SIM_NO_EXCUSE;
 }
 
 void seen_check_puts(struct sim *s, struct seen_tube *t)
@@ -251,17 +258,15 @@ void seen_check_puts(struct sim *s, struct seen_tube *t)
         if (p->is_settled) {
             continue;
         }
-        uint64_t *counter = !shares && has_window && has_other_job(t, p, &claimed)
-                                ? &s->counters.p22_other_id
-                                : excuse(s, t, p);
-        if (counter == NULL) {
+        if (!shares && has_window && has_other_job(t, p, &claimed)) {
+            s->counters.p22_other_id++;
+        } else if (!sim_excuse(s, excuse(s, t, p))) {
             sim_fail(
                 s, "P22",
                 "no run follows the put of key %u, version %u in %s, which was sent at %" PRIu64
                 " ms and returned job %" PRIu64,
                 p->body.key, p->body.version, t->name, p->sent_ns / CB_NS_PER_MS, p->id);
         }
-        ++*counter;
     }
     cb_map_fini(&claimed);
 }

@@ -2,7 +2,10 @@
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "proxy/engine/engine_handover.h"
+#include "proxy/engine/engine_internal.h"
 #include "sim/sim_delivery.h"
+#include "sim/sim_socket_internal.h"
 
 #define SOCKET_BUFFER (32 * CB_KIB)
 #define DELAYED_ACK_NS (40 * CB_NS_PER_MS)
@@ -12,30 +15,6 @@
 #define SAID_MAX 200 /* bytes of a piece */
 
 enum piece_kind { PIECE_BYTES, PIECE_EOF, PIECE_RESET };
-
-struct sim_socket {
-    struct cb_list link;     /* in sim.conns */
-    struct cb_list at_proxy; /* in proxy.conns, while the engine knows it */
-    struct sim *sim;
-    struct sim_proxy *proxy;
-    uint32_t number;        /* the history's */
-    uint64_t engine_number; /* the proxy's, of this process */
-    uint64_t instance;      /* that process */
-    struct sim_delivery *delivery;
-    unsigned events; /* that refer to it */
-    size_t up_bytes;
-    uint64_t up_last_ns, down_last_ns;
-    uint64_t eof_ns; /* when the end of input reaches the proxy's kernel; 0: it was not sent */
-
-    const struct sim_socket_ops *ops; /* NULL: the client has closed its end */
-    void *user;
-    struct cb_buf client_unread;
-    bool client_reads, client_half_closed;
-
-    struct engine_client *server; /* NULL: not accepted yet, or gone */
-    struct cb_buf server_unread;
-    bool server_reads, server_closes, server_flushes, server_eof, server_error;
-};
 
 struct piece {
     struct sim_socket *socket;
@@ -125,6 +104,7 @@ static void server_read(struct sim_socket *k)
         if (was_full && k->ops != NULL && k->ops->writable != NULL) {
             k->ops->writable(k->user);
         }
+        k->busy_ns = sim_now(k->sim);
         engine_client_read(k->server, cb_buf_span(&all), sim_proxy_now(k->proxy));
         cb_buf_fini(&all);
     }
@@ -312,6 +292,10 @@ static void write_output(struct sim_socket *k)
     while (cb_buf_len(out) > 0) {
         update(k);
         size_t len = cb_buf_len(out);
+        if (len >= strlen("DELETED") && k->server->last_request >= k->proxy->engine->queue.first &&
+            memcmp(cb_buf_span(out).ptr, "DELETED", strlen("DELETED")) == 0) {
+            sim_faults_deleted(k->proxy);
+        }
         size_t take = sim_one_in(k->sim, 6) ? (size_t)sim_between(k->sim, 1, len) : len;
         struct piece *p = piece_make(k, PIECE_BYTES);
         cb_buf_append(&p->bytes, cb_buf_span(out).ptr, take);
@@ -420,7 +404,7 @@ static void on_accept(void *arg)
 {
     struct sim_socket *k = ((struct piece *)arg)->socket;
     struct sim_proxy *p = k->proxy;
-    if (p->is_stopping) {
+    if (!sim_proxy_accepts(p)) {
         on_accept_dropped(arg);
         return;
     }
@@ -429,7 +413,15 @@ static void on_accept(void *arg)
     k->engine_number = ++p->conns_opened;
     k->instance = p->instance;
     sim_answers_bind(k->sim->answers, p->instance, k->engine_number, k->number, k->delivery);
+    CB_ASSERT(k->scope.may == 0 || engine_admits(p->engine, &k->scope));
     k->server = engine_client_connected(p->engine, k, sim_proxy_now(p));
+    if (k->scope.may != 0) {
+        k->sim->counters.confined_connections++;
+        engine_client_confine(k->server, &k->scope);
+    }
+    if (p->phase == SIM_WITHHOLDING) {
+        sim_socket_withhold_jobs(k);
+    }
     piece_free(arg);
 }
 
@@ -438,7 +430,7 @@ struct sim_proxy *sim_socket_pick_proxy(struct sim *s)
     uint32_t first = (uint32_t)sim_between(s, 0, s->options.proxies - 1);
     for (uint32_t i = 0; i < s->options.proxies; i++) {
         struct sim_proxy *p = &s->proxies[(first + i) % s->options.proxies];
-        if (p->engine != NULL && !p->is_stopping) {
+        if (sim_proxy_accepts(p)) {
             return p;
         }
     }
@@ -467,6 +459,31 @@ sim_socket_open(struct sim_proxy *p, const struct sim_socket_ops *ops, void *use
     fake_at(&p->process, arrival_ns(s, &k->up_last_ns), on_accept, on_accept_dropped,
             piece_make(k, PIECE_BYTES));
     return k;
+}
+
+void sim_socket_confine(struct sim_socket *k, const char *ns)
+{
+    k->scope.may = BS_MAY_ALL;
+    CB_ASSERT(bs_scope_set_name(&k->scope, cb_span_str(ns)));
+}
+
+void sim_socket_withhold_jobs(struct sim_socket *k)
+{
+    k->withheld_ns = sim_now(k->sim);
+    engine_client_withhold_jobs(k->server, sim_proxy_now(k->proxy));
+}
+
+uint64_t sim_socket_withheld_ns(const struct sim_socket *k)
+{
+    return k->withheld_ns;
+}
+
+void sim_socket_dismiss(struct sim_socket *k)
+{
+    sim_calm_excuse(k->sim, k->number);
+    engine_client_dismiss(k->server);
+    send_down(k, piece_make(k, PIECE_EOF));
+    server_gone(k);
 }
 
 uint32_t sim_socket_number(const struct sim_socket *k)

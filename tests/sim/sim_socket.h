@@ -27,6 +27,10 @@ struct sim_socket_ops {
 struct sim_proxy *sim_socket_pick_proxy(struct sim *s);
 struct sim_socket *
 sim_socket_open(struct sim_proxy *p, const struct sim_socket_ops *ops, void *user);
+/* Makes a socket that was just opened connect to the listener of that namespace. */
+void sim_socket_confine(struct sim_socket *k, const char *ns);
+/* Returns from when the proxy has given the connection no jobs, or 0. */
+uint64_t sim_socket_withheld_ns(const struct sim_socket *k);
 /* Returns the history's number of the connection. */
 uint32_t sim_socket_number(const struct sim_socket *k);
 /* Returns when the cluster made the last grant for the connection, which must have had one. */

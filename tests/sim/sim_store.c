@@ -126,11 +126,12 @@ static void op_commit(struct store *base, struct store_batch *b, const struct st
 {
     struct sim_store *s = of(base);
     struct sim *sim = s->node->sim;
-    bool is_slow = sim_has(sim, SIM_FAULT_SLOW_DISK) && sim_one_in(sim, 20);
+    bool is_slow = sim_has(sim, SIM_FAULT_SLOW_DISK) && sim->lasting == NULL && sim_one_in(sim, 20);
     b->meta = *meta;
     s->queued_bytes += store_batch_bytes(b);
     cb_list_push_back(&s->queue, &b->link);
-    schedule_commit(s, sim_between(sim, 0, is_slow ? SLOW_MAX_NS : 4 * sim->options.disk_ns));
+    uint64_t ns = sim_between(sim, 0, is_slow ? SLOW_MAX_NS : 4 * sim->options.disk_ns);
+    schedule_commit(s, ns + 2 * s->node->sync_ns); /* LMDB syncs its pages, then its meta page */
 }
 
 static void op_durable(struct store *base, struct store_meta *out)

@@ -4,54 +4,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
-#include "sim/sim.h"
+#include "sim/sim_stream_internal.h"
 
 #define IN_FLIGHT_MAX 4 /* messages that the transport takes before the receiver has read */
 #define WRITE_MAX_NS 100000
 /* A proxy misses the answer to a message that was left out after so long. */
 #define MISSED_NS (3 * CB_NS_PER_S)
-#define TEXT_MAX 400
-
-enum frame_kind { FRAME_OPEN, FRAME_MESSAGE, FRAME_END };
-
-struct frame {
-    struct cb_list link;
-    enum frame_kind kind;
-    uint64_t at_ns; /* when it arrives, if nothing stops it */
-    struct cb_buf bytes;
-    char text[TEXT_MAX]; /* of an end */
-    char leader[32];
-};
-
-/* One way. */
-struct lane {
-    struct cb_list frames;
-    unsigned n_messages;
-    uint64_t last_ns;
-    bool pump_is_due;
-    bool sender_waits; /* for the room that flow control gives */
-    bool is_writing;   /* a message is in the sender's hands */
-    bool is_broken;    /* what is sent from now on goes nowhere */
-};
-
-struct sim_stream {
-    struct cb_list link;    /* in sim.streams */
-    struct cb_list at_node; /* in node.streams, while the node knows it */
-    struct sim *sim;
-    struct sim_proxy *proxy; /* NULL: it has left */
-    struct sim_node *node;
-    unsigned proxy_place, node_place;
-    struct proposer_stream *st; /* NULL: the proposer does not know it, or not any more */
-    bool node_has_it;           /* the process that took it still runs */
-    bool node_is_reading;
-    bool is_ended; /* by the node: nothing more goes down */
-    struct lane up, down;
-    struct cb_list lost; /* frames: sent after it broke */
-    struct sim_reads reads;
-    bool omits_request; /* the next message that has requests loses one */
-    unsigned events;    /* that name it */
-};
 
 /* ---- memory: a stream goes when no side and no event knows it ---- */
 
@@ -76,7 +36,7 @@ static void lane_clear(struct lane *l)
     l->n_messages = 0;
 }
 
-static void release(struct sim_stream *st)
+void sim_stream_release(struct sim_stream *st)
 {
     if (st->proxy != NULL || st->node_has_it || st->events > 0) {
         return;
@@ -122,11 +82,11 @@ static void proxy_is_told(struct sim_stream *st, const char *text, const char *l
     }
 }
 
-static void on_told_dropped(void *arg)
+void sim_stream_drop_event(void *arg)
 {
     struct sim_stream *st = arg;
     st->events--;
-    release(st);
+    sim_stream_release(st);
 }
 
 static void on_proxy_hears_of_loss(void *arg)
@@ -134,7 +94,7 @@ static void on_proxy_hears_of_loss(void *arg)
     struct sim_stream *st = arg;
     st->events--;
     proxy_is_told(st, "connection lost", NULL);
-    release(st);
+    sim_stream_release(st);
 }
 
 static void tell_proxy_later(struct sim_stream *st, uint64_t in_ns)
@@ -142,7 +102,7 @@ static void tell_proxy_later(struct sim_stream *st, uint64_t in_ns)
     if (st->proxy != NULL) {
         st->events++;
         fake_at(&st->proxy->process, sim_now(st->sim) + in_ns, on_proxy_hears_of_loss,
-                on_told_dropped, st);
+                sim_stream_drop_event, st);
     }
 }
 
@@ -156,7 +116,7 @@ static void on_pump_up(void *arg)
     st->events--;
     st->up.pump_is_due = false;
     pump(st, &st->up);
-    release(st);
+    sim_stream_release(st);
 }
 
 static void on_pump_down(void *arg)
@@ -165,7 +125,7 @@ static void on_pump_down(void *arg)
     st->events--;
     st->down.pump_is_due = false;
     pump(st, &st->down);
-    release(st);
+    sim_stream_release(st);
 }
 
 static void schedule_pump(struct sim_stream *st, struct lane *l)
@@ -179,10 +139,12 @@ static void schedule_pump(struct sim_stream *st, struct lane *l)
     }
 }
 
-static bool is_stopped(const struct sim_stream *st, const struct lane *l)
+static void pump_after_pause(struct sim_stream *st)
 {
-    return l == &st->up ? sim_link_is_cut(st->sim, st->proxy_place, st->node_place)
-                        : sim_link_is_cut(st->sim, st->node_place, st->proxy_place);
+    if (!st->down.pump_is_due) {
+        st->down.pump_is_due = true;
+        later(st, st->proxy->process.paused_until_ns, on_pump_down);
+    }
 }
 
 static void tell_writable(struct sim_stream *st, struct lane *l);
@@ -214,8 +176,7 @@ static void omit_request(struct sim_stream *st, struct wire_to_node *m)
     }
 }
 
-/* In some runs a node understands, as far as proxies can tell, no more than the first release. */
-static bool is_old(const struct sim_node *n)
+bool sim_stream_has_first_revision(const struct sim_node *n)
 {
     return (n->sim->options.seed + n->id) % 8 == 0;
 }
@@ -224,9 +185,10 @@ static void check_known(const struct sim_stream *st, const struct wire_to_node *
 {
     bool is_known = !m->has_conns;
     for (uint32_t i = 0; i < m->n_reads; i++) {
-        is_known = is_known && m->reads[i].kind != WIRE_READ_RESERVE;
+        is_known = is_known && m->reads[i].kind != WIRE_READ_RESERVE &&
+                   m->reads[i].kind != WIRE_READ_HELD_JOBS;
     }
-    if (is_old(st->node) && !is_known) {
+    if (sim_stream_has_first_revision(st->node) && !is_known) {
         sim_fail(st->sim, "wire", "a proxy asks a node of the first release what it cannot know");
     }
 }
@@ -288,7 +250,7 @@ static void arrival_end(struct arrival *a)
     frame_free(a->frame);
     cb_free(a);
     st->events--;
-    release(st);
+    sim_stream_release(st);
 }
 
 static void on_arrival(void *arg)
@@ -325,7 +287,7 @@ static void pump(struct sim_stream *st, struct lane *l)
     while (!cb_list_is_empty(&l->frames)) {
         struct frame *f = CB_CONTAINER(cb_list_first(&l->frames), struct frame, link);
         bool is_held = l == &st->up && f->kind == FRAME_MESSAGE && !st->node_is_reading;
-        if (f->at_ns > now || is_stopped(st, l) || is_held) {
+        if (f->at_ns > now || sim_lane_is_cut(st, l) || is_held) {
             if (f->at_ns > now) {
                 schedule_pump(st, l);
             }
@@ -333,6 +295,10 @@ static void pump(struct sim_stream *st, struct lane *l)
         }
         if (l == &st->down && st->proxy == NULL) {
             lane_clear(l);
+            return;
+        }
+        if (l == &st->down && st->proxy->process.paused_until_ns > now) {
+            pump_after_pause(st); /* a frozen proxy opens no window, so the node cannot send on */
             return;
         }
         struct arrival *a = cb_calloc(1, sizeof *a);
@@ -373,7 +339,7 @@ static void on_node_writable(void *arg)
     if (st->st != NULL) {
         proposer_stream_writable(core_proposer(st->node->core), st->st);
     }
-    release(st);
+    sim_stream_release(st);
 }
 
 static void on_proxy_writable(void *arg)
@@ -384,7 +350,7 @@ static void on_proxy_writable(void *arg)
     if (st->proxy != NULL) {
         sim_proxy_writable(st->proxy, st);
     }
-    release(st);
+    sim_stream_release(st);
 }
 
 static void tell_writable(struct sim_stream *st, struct lane *l)
@@ -396,10 +362,10 @@ static void tell_writable(struct sim_stream *st, struct lane *l)
     uint64_t at = sim_now(st->sim) + sim_between(st->sim, 0, WRITE_MAX_NS);
     if (l == &st->up && st->proxy != NULL) {
         st->events++;
-        fake_at(&st->proxy->process, at, on_proxy_writable, on_told_dropped, st);
+        fake_at(&st->proxy->process, at, on_proxy_writable, sim_stream_drop_event, st);
     } else if (l == &st->down && st->node_has_it) {
         st->events++;
-        fake_at(&st->node->fake->process, at, on_node_writable, on_told_dropped, st);
+        fake_at(&st->node->fake->process, at, on_node_writable, sim_stream_drop_event, st);
     }
 }
 
@@ -412,13 +378,15 @@ void sim_stream_down(struct sim_stream *st, const struct wire_to_proxy *m)
 {
     CB_ASSERT(sim_stream_node_can_send(st));
     struct wire_to_proxy sent = *m; /* its arrays are borrowed */
-    sent.attached.revision = is_old(st->node) ? 0 : m->attached.revision;
-    if (m->has_attached && !is_old(st->node) && replica_members_are_committed(st->node->replica)) {
+    sent.attached.revision = sim_stream_has_first_revision(st->node) ? 0 : m->attached.revision;
+    if (m->has_attached && !sim_stream_has_first_revision(st->node) &&
+        replica_members_are_committed(st->node->replica)) {
         sent.attached.members_index = replica_members_index(st->node->replica); /* as the service */
     }
     sim_reads_answered(st->node, &st->reads, m);
     struct frame *f = add_frame(st, &st->down, FRAME_MESSAGE);
     wire_to_proxy_encode(&sent, &f->bytes);
+    sim_lane_transmit(st, &st->down, f);
     st->down.is_writing = true;
     st->down.sender_waits = true;
     tell_writable(st, &st->down);
@@ -431,6 +399,7 @@ void sim_stream_up(struct sim_stream *st, const struct wire_to_node *m)
     sim_answers_looks(st->sim->answers, st->proxy->instance, m);
     struct frame *f = add_frame(st, &st->up, FRAME_MESSAGE);
     wire_to_node_encode(m, &f->bytes);
+    sim_lane_transmit(st, &st->up, f);
     st->up.is_writing = true;
     st->up.sender_waits = true;
     tell_writable(st, &st->up);
@@ -471,7 +440,7 @@ static void on_node_hears_of_leaving(void *arg)
     struct sim_stream *st = arg;
     st->events--;
     node_forgets(st);
-    release(st);
+    sim_stream_release(st);
 }
 
 /* The node learns that the other end is gone. */
@@ -480,7 +449,7 @@ static void tell_node_later(struct sim_stream *st, uint64_t in_ns)
     if (st->node_has_it) {
         st->events++;
         fake_at(&st->node->fake->process, sim_now(st->sim) + in_ns, on_node_hears_of_leaving,
-                on_told_dropped, st);
+                sim_stream_drop_event, st);
     }
 }
 
@@ -488,10 +457,10 @@ void sim_stream_leave(struct sim_stream *st)
 {
     st->proxy = NULL;
     lane_clear(&st->down);
-    bool is_cut = is_stopped(st, &st->up);
+    bool is_cut = sim_lane_is_cut(st, &st->up);
     tell_node_later(st, is_cut ? sim_between(st->sim, SIM_KEEPALIVE_MIN_NS, SIM_KEEPALIVE_MAX_NS)
                                : sim_latency(st->sim));
-    release(st);
+    sim_stream_release(st);
 }
 
 static const char *text_of(enum proposer_end why, const char *text)
@@ -501,6 +470,11 @@ static const char *text_of(enum proposer_end why, const char *text)
 
 void sim_stream_end(struct sim_stream *st, enum proposer_end why, const char *text)
 {
+    if (why == PROPOSER_END_STALLED && sim_stream_silent_ns(st) < 3 * CB_NS_PER_S) {
+        sim_fail(st->sim, "P14", "node %u cancels a stream on which bytes still arrive",
+                 st->node_place);
+    }
+    st->sim->counters.streams_stalled += why == PROPOSER_END_STALLED;
     struct frame *f = add_frame(st, &st->down, FRAME_END);
     st->st = NULL;
     st->is_ended = true;
@@ -563,7 +537,7 @@ void sim_streams_of_node_lost(struct sim_node *n)
     CB_LIST_FOREACH_SAFE(it, tmp, &n->streams)
     {
         struct sim_stream *st = CB_CONTAINER(it, struct sim_stream, at_node);
-        bool is_cut = is_stopped(st, &st->down);
+        bool is_cut = sim_lane_is_cut(st, &st->down);
         st->st = NULL; /* freed with its proposer */
         st->node_has_it = false;
         cb_list_remove(&st->at_node);
@@ -573,7 +547,7 @@ void sim_streams_of_node_lost(struct sim_node *n)
                                  ? sim_between(n->sim, SIM_KEEPALIVE_MIN_NS, SIM_KEEPALIVE_MAX_NS)
                                  : 2 * sim_latency(n->sim));
         st->events--;
-        release(st);
+        sim_stream_release(st);
     }
 }
 
@@ -594,12 +568,12 @@ static bool stands_still(const struct fake_process *p)
     return p->up && p->paused_until_ns > fake_now_ns(p->world);
 }
 
-/* No ping comes back: a link is cut, or an end stands still. */
+/* No ping comes back: a link is cut, or the node is frozen. The kernel of a frozen proxy keeps its
+ * connection open. */
 static bool is_silent(const struct sim_stream *st)
 {
-    return is_stopped(st, &st->up) || is_stopped(st, &st->down) ||
-           stands_still(&st->node->fake->process) ||
-           (st->proxy != NULL && stands_still(&st->proxy->process));
+    return sim_lane_is_cut(st, &st->up) || sim_lane_is_cut(st, &st->down) ||
+           stands_still(&st->node->fake->process);
 }
 
 /* Each end has its own pings: it gives up when nothing has come through for so long. */
@@ -611,7 +585,7 @@ static void on_keepalive(void *arg)
         tell_node_later(st, sim_between(st->sim, 0, SIM_KEEPALIVE_MIN_NS));
         tell_proxy_later(st, sim_between(st->sim, 0, SIM_KEEPALIVE_MIN_NS));
     }
-    release(st);
+    sim_stream_release(st);
 }
 
 void sim_streams_links_changed(struct sim *s)
@@ -619,6 +593,7 @@ void sim_streams_links_changed(struct sim *s)
     CB_LIST_FOREACH_SAFE(it, tmp, &s->streams)
     {
         struct sim_stream *st = CB_CONTAINER(it, struct sim_stream, link);
+        sim_stream_update_silence(st);
         if (is_silent(st)) {
             later(st, sim_now(s) + sim_between(s, SIM_KEEPALIVE_MIN_NS, SIM_KEEPALIVE_MAX_NS),
                   on_keepalive);
@@ -632,4 +607,9 @@ void sim_streams_links_changed(struct sim *s)
 uint32_t sim_stream_node_number(const struct sim_stream *st)
 {
     return st->node_place - 1;
+}
+
+struct sim_proxy *sim_stream_proxy(const struct sim_stream *st)
+{
+    return st->proxy;
 }
