@@ -516,6 +516,8 @@ void sim_faults_handed_over(struct sim_node *n);
 void sim_faults_voted(struct sim *s, uint64_t voter, uint64_t candidate);
 /* The proxy has written DELETED to a client before the cluster has that delete. */
 void sim_faults_deleted(struct sim_proxy *p);
+/* A message to or from the proxy begins to travel. It may take seconds. */
+void sim_faults_large_message(struct sim_proxy *p, size_t len);
 /* The node sends AppendEntries. */
 void sim_faults_entries_sent(struct sim_node *n, const struct raft_message *m);
 

@@ -82,6 +82,17 @@ static void check_confirmed(struct sim *s, uint64_t from, const struct raft_mess
     }
 }
 
+static void check_vote_is_stored(struct sim *s, uint64_t from, const struct raft_message *m)
+{
+    const struct raft_request_vote_result *v = &m->request_vote_result;
+    const struct fake_disk *disk = &s->nodes[from].fake->disk;
+    if (v->vote_granted && !v->pre_vote &&
+        (disk->term < v->term || (disk->term == v->term && disk->vote != m->server_id))) {
+        sim_fail(s, "vote", "node %" PRIu64 " sends its vote of term %llu before it is on disk",
+                 from, v->term);
+    }
+}
+
 static void say_sent(struct sim *s, uint64_t from, const struct raft_message *m)
 {
     const struct raft_append_entries *a = &m->append_entries;
@@ -114,6 +125,8 @@ static void on_send(void *ctx, raft_id from, const struct raft_message *m)
         sim_faults_entries_sent(&s->nodes[from], m);
     } else if (m->type == RAFT_APPEND_ENTRIES_RESULT && !sim_resets_were_made(s)) {
         check_confirmed(s, from, m);
+    } else if (m->type == RAFT_REQUEST_VOTE_RESULT) {
+        check_vote_is_stored(s, from, m);
     }
     say_sent(s, from, m);
 }

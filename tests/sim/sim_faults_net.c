@@ -275,6 +275,16 @@ static void slow_down_proxy(struct sim *s, uint64_t ns)
     sim_fault_mend_in(s, ns, mend_slow_proxy, p->number, 0);
 }
 
+void sim_faults_large_message(struct sim_proxy *p, size_t len)
+{
+    struct sim *s = p->sim;
+    if (sim_is_safety(s) && sim_has(s, SIM_FAULT_SLOW_LINK) && sim_one_in(s, 8)) {
+        p->bytes_per_s = len / sim_between(s, 2, 6);
+        s->counters.streams_slow++;
+        sim_fault_mend_in(s, MILLIS(1), mend_slow_proxy, p->number, 0);
+    }
+}
+
 /* From 0.5 to 5 Mbit/s: the largest job of a run takes a tenth of a second to a second. */
 void sim_fault_slow_link(struct sim *s)
 {

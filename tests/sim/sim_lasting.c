@@ -135,7 +135,10 @@ static void fail_member(struct sim *s)
         n->fake->files.is_stalled = n->db_is_hung = true;
     } else if (kind == 2) {
         sim_node_set_full(follower, true);
-    } else if (n != sim_leader(s) && n != follower) {
+    } else {
+        while (n == sim_leader(s) || n == follower) {
+            n = sim_fault_any_node(s);
+        }
         s->cut[n->id][follower->id] = s->cut[follower->id][n->id] = 1;
         sim_fault_links_changed(s);
     }
@@ -205,7 +208,7 @@ static void on_poll(void *arg)
     struct sim *s = arg;
     struct sim_node *leader = sim_leader(s);
     read_verdict(s);
-    struct sim_node *n = sim_fault_any_node(s);
+    struct sim_node *n = leader != NULL && sim_one_in(s, 3) ? leader : sim_fault_any_node(s);
     if (may_lose(s, n)) {
         s->counters.verdicts_tested++;
         lose(n);

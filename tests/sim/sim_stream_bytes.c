@@ -6,6 +6,7 @@
 /* As in rpc_conn.c: a proxy samples its socket this often, and ignores fewer bytes. */
 #define PROGRESS_NS (100 * CB_NS_PER_MS)
 #define PROGRESS_BYTES_MIN 256
+#define LARGE_BYTES (32 * CB_KIB)
 
 static void schedule_progress(struct sim_stream *st);
 
@@ -41,8 +42,11 @@ static void schedule_progress(struct sim_stream *st)
 
 void sim_lane_transmit(struct sim_stream *st, struct lane *l, struct frame *f)
 {
-    uint64_t bytes_per_s = st->proxy != NULL ? st->proxy->bytes_per_s : 0;
     size_t len = cb_buf_len(&f->bytes);
+    if (len >= LARGE_BYTES && st->proxy != NULL && st->proxy->bytes_per_s == 0) {
+        sim_faults_large_message(st->proxy, len);
+    }
+    uint64_t bytes_per_s = st->proxy != NULL ? st->proxy->bytes_per_s : 0;
     if (bytes_per_s != 0) {
         l->last_ns = f->at_ns += len * CB_NS_PER_S / bytes_per_s;
         sim_calm_not_before(st->sim, f->at_ns); /* others can wait for the memory that it uses */

@@ -3,8 +3,6 @@
  * With it `use`, `watch` and `ignore` need no log write: the leader gets the new tubes as a note,
  * and the proxy computes the reply. A new leader may have lost the note, so the client's next
  * request is preceded by one that sets the tubes. */
-#include <stdio.h>
-
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
@@ -105,36 +103,37 @@ void engine_tubes_list(struct engine_client *c, enum bs_op op)
 }
 
 /* Returns the request that sets these tubes. The first one also names the client, in `peer`. */
-static struct cb_command set_command(struct engine_client *c,
-                                     struct cb_span tubes,
-                                     char peer[static CB_PEER_MAX + 1],
-                                     struct cb_buf *body)
+static struct cb_command
+set_command(struct engine_client *c, struct cb_span tubes, struct cb_buf *peer, struct cb_buf *body)
 {
     const struct engine *e = c->engine;
-    bool adds_host = e->has_level_7 && cb_peer_is_local(c->peer);
-    int len = snprintf(peer, CB_PEER_MAX + 1, "%s%s%s", c->peer, adds_host ? "@" : "",
-                       adds_host ? e->config.host : "");
-    size_t named = c->tubes.is_announced ? 0 : cb_min((size_t)len, CB_PEER_MAX);
+    if (!c->tubes.is_announced) {
+        bool adds_host = e->has_level_7 && cb_peer_is_local(c->peer);
+        cb_buf_printf(peer, "%s%s%s", c->peer, adds_host ? "@" : "",
+                      adds_host ? e->config.host : "");
+    }
     c->tubes.is_announced = true;
     cb_buf_append(body, tubes.ptr, tubes.len);
-    return (struct cb_command){.op = CB_OP_CONN_SET, .conn = c->conn, .note = cb_span(peer, named)};
+    return (struct cb_command){.op = CB_OP_CONN_SET,
+                               .conn = c->conn,
+                               .note = cb_span(peer->base, cb_min(cb_buf_len(peer), CB_PEER_MAX))};
 }
 
 void engine_tubes_request(struct engine_client *c)
 {
-    char peer[CB_PEER_MAX + 1];
-    struct cb_buf body = CB_BUF_NULL;
-    const struct cb_command command = set_command(c, engine_tubes_text(c), peer, &body);
+    struct cb_buf peer = CB_BUF_NULL, body = CB_BUF_NULL;
+    const struct cb_command command = set_command(c, engine_tubes_text(c), &peer, &body);
     (void)engine_request(c, &command, &body);
+    cb_buf_fini(&peer);
 }
 
 void engine_tubes_replace_open(struct engine_client *c, uint64_t request)
 {
-    char peer[CB_PEER_MAX + 1];
-    struct cb_buf body = CB_BUF_NULL;
+    struct cb_buf peer = CB_BUF_NULL, body = CB_BUF_NULL;
     const struct cb_command command =
-        set_command(c, cb_span_str(CB_TUBE_LIST_DEFAULT), peer, &body);
+        set_command(c, cb_span_str(CB_TUBE_LIST_DEFAULT), &peer, &body);
     engine_queue_replace(&c->engine->queue, request, &command, &body);
+    cb_buf_fini(&peer);
 }
 
 /* ---- whether a poll is likely to get a job ---- */
