@@ -6,6 +6,7 @@
 #include "model/model.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
+#include "sim/sim_delivery.h"
 #include "sim/sim_faults_internal.h"
 #include "sim/sim_socket_internal.h"
 
@@ -178,8 +179,11 @@ static void save_all(struct sim_proxy *p, struct cb_buf *out)
     engine_save(p->engine, out);
     CB_LIST_FOREACH(it, &p->conns)
     {
-        engine_client_save(CB_CONTAINER(it, struct sim_socket, at_proxy)->server, CB_SPAN_NULL,
-                           out);
+        const struct sim_socket *k = CB_CONTAINER(it, struct sim_socket, at_proxy);
+        engine_client_save(k->server, CB_SPAN_NULL, out);
+        if (!p->engine->has_receipts) {
+            k->delivery->untracked = k->delivery->written + k->server->out_pending;
+        }
     }
 }
 

@@ -33,7 +33,9 @@ bool engine_client_is_between_commands(const struct engine_client *c)
     if (c->gets_no_jobs && c->held != NULL && c->n_slots == 0 && c->out_pending == 0) {
         return true; /* its reserve will never run */
     }
-    bool awaits = c->n_slots > 0 || c->held != NULL || c->out_pending > 0;
+    /* A client that is finishing closes by itself, once the fate of its replies is known. */
+    bool awaits =
+        c->n_slots > 0 || c->held != NULL || c->out_pending > 0 || (c->finishing && !c->closing);
     bool speaks = cb_buf_len(&c->in) > 0 || c->parser.state != BS_AT_LINE || c->parser.line_len > 0;
     return !awaits && !speaks;
 }

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "proxy/engine/engine_handover.h"
+
 #define PUT "put 0 0 1 1\r\nx\r\n"
 #define JOB "RESERVED 77 3\r\njob\r\n"
 
@@ -163,6 +165,14 @@ static void a_closed_socket_responds_with_a_reset(void **state)
     r->clients[0].delivery.was_reset = true;
     rig_sleep(r, 5);
     rig_sends(r, "CONN_DOUBT", "below");
+}
+
+/* Otherwise a put that its client has given up would count as received. */
+static void a_drain_waits_for_the_fate_of_a_reply(void **state)
+{
+    struct rig *r = *state;
+    put_at_end_of_input(r);
+    assert_false(engine_client_is_idle(r->clients[0].engine_client));
 }
 
 static void a_half_closed_socket_acknowledges(void **state)
@@ -376,6 +386,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_closed_socket_responds_with_a_reset, setup, teardown),
         cmocka_unit_test_setup_teardown(a_half_closed_socket_acknowledges, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_drain_waits_for_the_fate_of_a_reply, setup, teardown),
         cmocka_unit_test_setup_teardown(a_silent_socket_is_closed_without_a_doubt, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_session_repeats_the_receipts_of_the_lost_one, setup,
                                         teardown),
