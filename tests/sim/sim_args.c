@@ -26,6 +26,7 @@ const char sim_args_usage[] =
     "  --lasting      every seed has a degradation that stays, instead of one in six\n"
     "  --early-delete every seed's proxies have that option, instead of one in three\n"
     "  --json FILE    writes what was counted\n"
+    "  --digests      prints the digest of each seed\n"
     "  --stop-at-first ends a series at the first seed that fails\n"
     "  --history FILE what the clients saw (with --seed): for history_check\n"
     "  --here         in this process, for a debugger (with --seed)\n"
@@ -56,6 +57,7 @@ static const struct {
     {"apps", FLAG, AT(has_apps)},
     {"small-disks", FLAG, AT(has_small_disks)},
     {"json", TEXT, AT(json)},
+    {"digests", FLAG, AT(prints_digests)},
     {"stop-at-first", FLAG, AT(stops_at_first)},
     {"small-limits", FLAG, AT(has_small_limits)},
     {"members", FLAG, AT(has_members)},

@@ -20,6 +20,7 @@ struct sim_args {
     bool has_small_disks, has_small_limits, has_resets, has_members; /* in every seed */
     bool has_early_delete, has_lasting;
     const char *history, *json, *seeds_file;
+    bool prints_digests;
 };
 
 /* False: what is said there makes no sense, or help is wanted. A name that does not exist ends the

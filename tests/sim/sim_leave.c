@@ -214,6 +214,7 @@ static void hand_over(struct sim_proxy *p)
     sim_trace(s, "%s hands over, and is back in %" PRIu64 " ms", p->name, gap_ns / CB_NS_PER_MS);
     s->counters.handovers++;
     save_all(p, &saved);
+    sim_note_bytes(s, p->number, cb_buf_span(&saved));
     sim_proxy_replace_engine(p);
     restore_all(p, cb_buf_span(&saved));
     cb_buf_fini(&saved);

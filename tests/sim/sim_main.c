@@ -202,6 +202,11 @@ static void end_one(struct series *s, unsigned slot, int status)
     s->done++;
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
         add_words(&s->sum, &s->slots[slot], sizeof s->sum);
+        if (s->args.has_seed || s->args.prints_digests) {
+            printf("seed %" PRIu64 ": digest %016" PRIx64 "\n", s->seeds[slot],
+                   s->slots[slot].digest);
+            fflush(stdout); /* or the next run would inherit the line */
+        }
     } else {
         tell_failure(s, slot, status);
     }
@@ -394,9 +399,7 @@ int main(int argc, char **argv)
     CB_ASSERT(s.slots != MAP_FAILED);
     s.begin_ns = s.told_ns = now_ns();
     run_series(&s);
-    if (s.args.has_seed && s.failed == 0 && s.n_listed == 0) {
-        printf("seed %" PRIu64 ": digest %016" PRIx64 "\n", s.args.first, s.sum.digest);
-    } else if (!s.args.is_quiet && s.done > 1) {
+    if (!s.args.is_quiet && s.done > 1) {
         const char *group = NULL;
         each_counter(&s.sum, print_counter, &group);
     }

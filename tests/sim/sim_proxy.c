@@ -150,6 +150,7 @@ static void check_silence(const struct sim_proxy *p)
 static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t number, const char *text)
 {
     struct sim_proxy *p = ctx;
+    sim_note(p->sim, what * ENGINE_NODES_MAX + node, number);
     struct sim_counters *c = &p->sim->counters;
     unsigned id = (unsigned)p->node_of[node];
     switch (what) {

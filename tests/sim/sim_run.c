@@ -61,6 +61,11 @@ void sim_note(struct sim *s, uint64_t a, uint64_t b)
     s->digest = cb_hash(x, sizeof x);
 }
 
+void sim_note_bytes(struct sim *s, uint64_t a, struct cb_span bytes)
+{
+    sim_note(s, a, cb_hash(bytes.ptr, bytes.len));
+}
+
 static void say(struct sim *s, const char *text)
 {
     uint64_t now = sim_now(s);

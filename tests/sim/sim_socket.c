@@ -300,6 +300,7 @@ static void write_output(struct sim_socket *k)
         struct piece *p = piece_make(k, PIECE_BYTES);
         cb_buf_append(&p->bytes, cb_buf_span(out).ptr, take);
         cb_buf_consume(out, take);
+        sim_note_bytes(k->sim, k->number, cb_buf_span(&p->bytes));
         sim_delivery_write(k->delivery, cb_buf_span(&p->bytes));
         send_down(k, p);
         engine_client_wrote(k->server, take, sim_proxy_now(k->proxy));

@@ -399,6 +399,7 @@ void sim_stream_up(struct sim_stream *st, const struct wire_to_node *m)
     sim_answers_looks(st->sim->answers, st->proxy->instance, m);
     struct frame *f = add_frame(st, &st->up, FRAME_MESSAGE);
     wire_to_node_encode(m, &f->bytes);
+    sim_note_bytes(st->sim, st->node_place, cb_buf_span(&f->bytes));
     sim_lane_transmit(st, &st->up, f);
     st->up.is_writing = true;
     st->up.sender_waits = true;
