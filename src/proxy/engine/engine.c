@@ -105,6 +105,7 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
     cb_buf_append(&e->refused_namespaces, m->refused_namespaces.ptr, m->refused_namespaces.len);
     e->link.window = m->window != 0 ? m->window : e->link.window;
     e->link.allowed_bytes = m->allowed_bytes;
+    e->level = (uint32_t)cb_max(e->level, e->levels.cluster);
     bool had_notes = e->has_notes;
     e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
     e->has_receipts |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_TRACKED].level;
@@ -189,6 +190,7 @@ void engine_tick(struct engine *e, uint64_t now_ns)
 {
     e->now_ns = now_ns;
     engine_gap_check(e);
+    engine_clock_tick(e);
     if (!e->link.fenced) {
         engine_fence(e);
     }

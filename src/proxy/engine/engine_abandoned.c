@@ -98,6 +98,8 @@ void engine_drop_abandoned(struct engine *e, bool at_once)
     dropped += drop_queued_puts(e, wait_ns);
     if (dropped > 0) {
         e->ops.note(e->ops.ctx, ENGINE_NOTE_PUTS_DROPPED, e->link.node, dropped, "");
-        engine_unblock(e);
+        if (!at_once) {
+            engine_unblock(e);
+        }
     }
 }

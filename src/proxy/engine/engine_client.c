@@ -136,7 +136,7 @@ static void close_client(struct engine_client *c, bool tell, bool flush)
     engine_conn_end(c, tell, flush);
     drop_pipeline(c);
     (void)cb_map_remove(&e->by_conn, c->conn);
-    c->closing = true;
+    c->closing = c->finishing = true;
     e->ops.client_close(e->ops.ctx, c->user, flush);
 }
 

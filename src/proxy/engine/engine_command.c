@@ -261,7 +261,7 @@ static void take_tube_command(struct engine_client *c, struct bs_command *comman
 static bool may_request(const struct engine *e, enum cb_op op)
 {
     uint32_t level = cb_op_specs[op].level;
-    return level == 1 || level <= e->levels.cluster;
+    return level == 1 || level <= e->level;
 }
 
 /* A new connection is closed too: after a refused `use`, its next put would go to the wrong tube.

@@ -200,6 +200,7 @@ void engine_conns_attached(struct engine *e, uint32_t revision)
     e->revision = revision;
     e->conns_changed = true;
     engine_conns_tell_closed(e);
+    engine_drop_abandoned(e, true);
     CB_LIST_FOREACH(it, &e->clients)
     {
         struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
@@ -210,15 +211,23 @@ void engine_conns_attached(struct engine *e, uint32_t revision)
         if (!c->closing && c->tubes.is_dirty) {
             engine_tubes_request(c);
         }
+        CB_LIST_FOREACH(at, &c->slots)
+        {
+            struct engine_slot *s = CB_CONTAINER(at, struct engine_slot, link);
+            uint32_t kind = s->read != NULL ? s->read->wire.kind : 0;
+            if (kind == WIRE_READ_RESERVE && revision == 0) {
+                engine_read_to_request(s->read);
+                break;
+            }
+            if (kind == WIRE_READ_HELD_JOBS && revision < WIRE_REVISION_HELD_JOBS) {
+                engine_answer_nothing(c, s); /* engine_jobs_tick resumes the client */
+                break;
+            }
+        }
     }
-    CB_LIST_FOREACH_SAFE(it, tmp, &e->reads_unsent)
+    CB_LIST_FOREACH(it, &e->reads_unsent)
     {
         struct engine_read *r = CB_CONTAINER(it, struct engine_read, link);
         r->wire.after = r->client->last_request; /* it may have got a request just now */
-        if (r->wire.kind == WIRE_READ_RESERVE && revision == 0) {
-            engine_read_to_request(r);
-        } else if (r->wire.kind == WIRE_READ_HELD_JOBS && revision < WIRE_REVISION_HELD_JOBS) {
-            engine_answer_nothing(r->client, r->slot); /* engine_jobs_tick resumes the client */
-        }
     }
 }

@@ -199,6 +199,7 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     e->has_notes = layout >= LAYOUT_TUBES;
     e->has_receipts = layout >= LAYOUT_RECEIPTS;
     e->has_level_7 = layout >= LAYOUT_GAPS;
+    e->level = e->has_level_7 ? 7 : e->has_receipts ? 6 : e->has_notes ? 3 : 0;
     return true;
 }
 

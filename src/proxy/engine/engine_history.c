@@ -55,10 +55,7 @@ bool engine_history_is_lost(const struct engine *e, const struct wire_to_proxy *
     }
     uint32_t level = m->has_levels ? m->levels.cluster : 0;
     return a->session < e->session || a->last_request + 1 < e->queue.first ||
-           a->last_result < e->seen_result ||
-           (e->has_notes && level < cb_op_specs[CB_OP_CONN_SET].level) ||
-           (e->has_receipts && level < cb_op_specs[CB_OP_PUT_TRACKED].level) ||
-           (e->has_level_7 && level < cb_op_specs[CB_OP_PUT_LATE].level);
+           a->last_result < e->seen_result || (e->has_notes && level < e->level);
 }
 
 /* Returns true if the cluster has applied other requests under the numbers of waiting ones. */

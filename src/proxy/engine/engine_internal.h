@@ -297,6 +297,7 @@ struct engine {
     uint32_t counts[WIRE_COUNTER_COUNT];
     bool has_counts;
     struct wire_levels levels; /* from the leader; zeroed if it has sent none */
+    uint32_t level;            /* the highest that this session has seen */
     uint32_t revision;         /* of the protocol at the last node that attached; 0 before */
     struct wire_conns conns;   /* `after` is set when they are sent */
     bool conns_changed;        /* since they were */
@@ -510,6 +511,7 @@ void engine_receipt_abandon(struct engine_client *c);
 /* Begins a new session with the receipts that the old one may not have reported. */
 void engine_receipts_repeat(struct engine *e);
 void engine_receipt_fini(struct engine_client *c);
+void engine_clock_tick(struct engine *e);
 void engine_receipts_tick(struct engine *e);
 uint64_t engine_receipts_wake_ns(const struct engine *e);
 /* Turns a request into the form that the cluster's feature level allows. This happens each time it

@@ -326,16 +326,15 @@ static bool take_attached(struct engine *e, const struct wire_attached *a)
     engine_late_attached(e);
     e->cluster = a->cluster != 0 ? a->cluster : e->cluster;
     engine_queue_applied(&e->queue, a->last_request);
-    engine_drop_abandoned(e, true);
     l->state = ENGINE_LINK_ATTACHED;
     l->attempts = 0;
     l->hints = 0;
     l->next_send = a->last_request + 1;
-    l->resend_end = engine_queue_next(&e->queue) - 1;
     l->timeout_ns = a->session_timeout_ms * CB_NS_PER_MS;
     e->acked_result = e->seen_result; /* the attach said so */
     e->gap.stale_result = a->last_result;
     engine_conns_attached(e, a->revision);
+    l->resend_end = engine_queue_next(&e->queue) - 1;
     note(e, ENGINE_NOTE_ATTACHED, e->session, "");
     return true;
 }

@@ -236,10 +236,14 @@ bool engine_receipt_lingers(struct engine_client *c)
     return e->now_ns < r->linger_until_ns;
 }
 
-void engine_receipts_tick(struct engine *e)
+void engine_clock_tick(struct engine *e)
 {
     e->running_ns += cb_min(cb_excess(e->now_ns, e->ticked_ns), CRASH_TICK_NS);
     e->ticked_ns = e->now_ns;
+}
+
+void engine_receipts_tick(struct engine *e)
+{
     if (e->now_ns >= e->arrival_poll_ns) {
         e->arrival_poll_ns = e->now_ns + ARRIVAL_POLL_NS;
         CB_LIST_FOREACH_SAFE(it, tmp, &e->unconfirmed)

@@ -243,7 +243,7 @@ static void add_reads(struct engine *e, struct wire_to_node *m)
 
 static void add_counts(struct engine *e, struct wire_to_node *m)
 {
-    for (uint32_t i = 0; e->has_counts && i < cb_counter_count(e->levels.cluster); i++) {
+    for (uint32_t i = 0; e->has_counts && i < cb_counter_count(e->level); i++) {
         if (e->counts[i] > 0) {
             *wire_to_node_add_count(m) = (struct wire_count){i, e->counts[i]};
             e->counts[i] = 0;

@@ -147,6 +147,7 @@ void engine_session_reset(struct engine *e,
     e->link.last_close = e->last_end = e->last_noted_end = 0;
     e->levels = (struct wire_levels){0}; /* the next leader may be of another cluster */
     e->has_notes = e->has_receipts = e->has_level_7 = false;
+    e->level = 0;
     e->gap.stale_request = e->gap.stale_result = 0;
     e->n_closed = e->n_closed_sent = 0;
     engine_notes_drop(e);

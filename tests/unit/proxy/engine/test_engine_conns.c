@@ -143,9 +143,9 @@ static void a_node_of_the_first_release_takes_over(void **state)
     rig_attached(&r, 9, 0, 0);
     rig_deliver(&r, 1, 0);
     rig_writable(&r);
-    rig_traced(&r, "send 2 #1 c1 CONN_OPEN; #2 c2 CONN_OPEN; #3 c3 CONN_OPEN; "
-                   "#4 c1 RESERVE_WITH_TIMEOUT; ?2 c2 kind=5 after=2; resent\n");
-    rig_result(&r, 1, 4, 1, WIRE_TIMED_OUT);
+    rig_traced(&r, "send 2 #1 c1 CONN_OPEN; #2 c1 RESERVE_WITH_TIMEOUT; #3 c2 CONN_OPEN; "
+                   "#4 c3 CONN_OPEN; ?2 c2 kind=5 after=3; resent\n");
+    rig_result(&r, 1, 2, 1, WIRE_TIMED_OUT);
     (void)rig_read_result(&r, 2, false);
     rig_deliver(&r, 2, 4);
     rig_got(&r, 0, "TIMED_OUT\r\n");
