@@ -141,6 +141,11 @@ THIRD_PARTY = [
 PURE = ["node/jsm", "node/entry", "node/proposer", "node/budget", "node/timeline", "proxy/protocol", "proxy/engine"]
 PURE_SYSTEM = {"stddef.h", "stdint.h", "stdbool.h", "string.h", "inttypes.h", "limits.h"}
 
+# The engine's layers, lowest first. Only the top one may name the engine or a client, so no call leads upward.
+ENGINE_LAYERS = ["leader", "session", "delivery", "client"]
+ENGINE_FILE = re.compile(r"proxy/engine/(\w+)/(\w+)\.[ch]")
+ENGINE_TOP = re.compile(r"\bstruct engine(?:_client)?\b")
+
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]', re.M)
 # The members of libraft's struct raft are used in one file, which checks their layout at startup.
 RAFT_PRIVATE = "src/node/replica/replica_private.c"
@@ -149,9 +154,10 @@ LIBRARY = re.compile(r"cb_library\(\s*(\w+)(.*?)\)", re.S)
 
 
 def folder_of(path):
-    """The state machine counts as one folder here; jsm_layers.py checks its inside."""
-    if path.startswith("node/jsm/"):
-        return "node/jsm"
+    """The state machine and the engine each count as one folder here; their insides have their own checks."""
+    for module in ("node/jsm", "proxy/engine"):
+        if path.startswith(module + "/"):
+            return module
     return path.rsplit("/", 1)[0] if "/" in path else ""
 
 
@@ -175,6 +181,8 @@ def check_include(where, folder, own, header):
         other = folder_of(header)
         if other == "node/jsm" != folder and header.count("/") > 2:
             return [f'{where}: "{header}" is internal to the state machine']
+        if other == "proxy/engine" != folder and header.count("/") > 2:
+            return [f'{where}: "{header}" is internal to the engine']
         if other not in MAY_SEE:
             return [f'{where}: "{header}" is in no folder of src/; includes are rooted there']
         if not allowed_folder(folder, other):
@@ -182,6 +190,20 @@ def check_include(where, folder, own, header):
     elif folder in PURE and header not in PURE_SYSTEM:
         return [f"{where}: {folder} is pure and may not include <{header}>"]
     return []
+
+
+def check_engine_layer(name, text):
+    own = ENGINE_FILE.search(name)
+    if not own:
+        return []
+    if own[1] not in ENGINE_LAYERS:
+        return [f"{name}: the folder is no layer of the engine"]
+    below = ENGINE_LAYERS[:ENGINE_LAYERS.index(own[1])]
+    found = [f"{name}: {own[1]} may not see {layer}/{header}.h" for layer, header in ENGINE_FILE.findall(text)
+             if layer != own[1] and not (layer in below and header == layer)]
+    if own[1] != ENGINE_LAYERS[-1] and ENGINE_TOP.search(text):
+        found.append(f"{name}: {own[1]} may not know the engine or a client; report an event instead")
+    return found
 
 
 def check_sources(root):
@@ -198,6 +220,7 @@ def check_sources(root):
         for match in INCLUDE.finditer(text):
             line = text.count("\n", 0, match.start()) + 1
             found += check_include(f"{name}:{line}", folder, match[1] == '"', match[2])
+        found += check_engine_layer(name, text)
         if name != RAFT_PRIVATE and RAFT_MEMBER.search(text):
             found.append(f"{name}: only {RAFT_PRIVATE} may use the members of struct raft")
     return found
@@ -239,6 +262,13 @@ GOOD = {
 BAD = [
     ("an arrow up", {"src/common/base/a.c": '#include "common/sys/cb_log.h"\n'}, "may not see common/sys"),
     ("proxy sees node", {"src/proxy/a.c": '#include "node/jsm/jsm.h"\n'}, "may not see node/jsm"),
+    ("upward in the engine", {"src/proxy/engine/leader/a.c": '#include "proxy/engine/session/session.h"\n'},
+     "leader may not see session/session.h"),
+    ("a lower layer's fields", {"src/proxy/engine/client/a.c": '#include "proxy/engine/session/session_internal.h"\n'},
+     "client may not see session/session_internal.h"),
+    ("the session knows a client", {"src/proxy/engine/session/a.c": "void f(struct engine_client *c);\n"},
+     "session may not know the engine or a client"),
+    ("inside the engine", {"src/proxy/a.c": '#include "proxy/engine/session/session.h"\n'}, "internal to the engine"),
     ("node sees proxy", {"src/node/a.c": '#include "proxy/engine/px.h"\n'}, "may not see proxy/engine"),
     ("a clock in the machine", {"src/node/jsm/a.c": "#include <time.h>\n"}, "may not include <time.h>"),
     ("a library elsewhere", {"src/node/service/a.c": "# include <lmdb.h>\n"}, "belongs to node/store"),

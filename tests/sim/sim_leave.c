@@ -4,8 +4,7 @@
 
 #include "common/base/cb_math.h"
 #include "model/model.h"
-#include "proxy/engine/engine_handover.h"
-#include "proxy/engine/engine_internal.h"
+#include "proxy/engine/client/client.h"
 #include "sim/sim_delivery.h"
 #include "sim/sim_faults_internal.h"
 #include "sim/sim_socket_internal.h"
@@ -47,7 +46,7 @@ static bool can_count_jobs(const struct sim *s)
 static void check_job_is_held(struct sim_socket *k)
 {
     struct sim *s = k->sim;
-    k->busy_ns = holds_job(k) || k->server->waits ? sim_now(s) : k->busy_ns;
+    k->busy_ns = holds_job(k) || k->server->reserves.open != NULL ? sim_now(s) : k->busy_ns;
     uint64_t since_ns = cb_max(k->busy_ns, k->proxy->phase_ns);
     if (can_count_jobs(s) && !k->server_closes && engine_client_has_job(k->server) &&
         sim_calm_longest_ns(k->proxy, since_ns) > SIM_CALM_STALL_MAX_NS + JOBS_CHECK_NS) {
@@ -181,8 +180,8 @@ static void save_all(struct sim_proxy *p, struct cb_buf *out)
     {
         const struct sim_socket *k = CB_CONTAINER(it, struct sim_socket, at_proxy);
         engine_client_save(k->server, CB_SPAN_NULL, out);
-        if (!p->engine->has_receipts) {
-            k->delivery->untracked = k->delivery->written + k->server->out_pending;
+        if (!session_may_request(k->server->engine->session, CB_OP_PUT_TRACKED)) {
+            k->delivery->untracked = k->delivery->written + k->server->replies.unwritten;
         }
     }
 }

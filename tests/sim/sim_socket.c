@@ -2,8 +2,7 @@
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
-#include "proxy/engine/engine_handover.h"
-#include "proxy/engine/engine_internal.h"
+#include "proxy/engine/client/client.h"
 #include "sim/sim_delivery.h"
 #include "sim/sim_socket_internal.h"
 
@@ -292,7 +291,8 @@ static void write_output(struct sim_socket *k)
     while (cb_buf_len(out) > 0) {
         update(k);
         size_t len = cb_buf_len(out);
-        if (len >= strlen("DELETED") && k->server->last_request >= k->proxy->engine->queue.first &&
+        if (len >= strlen("DELETED") &&
+            !session_is_applied(k->server->engine->session, k->server->conn.last_request) &&
             memcmp(cb_buf_span(out).ptr, "DELETED", strlen("DELETED")) == 0) {
             sim_faults_deleted(k->proxy);
         }

@@ -1,5 +1,13 @@
 # The session engine: events in, actions out; no socket, no clock (design D3).
 cb_library(px_engine
-  SOURCES engine.c engine_abandoned.c engine_ahead.c engine_answer.c engine_client.c engine_cluster.c engine_command.c engine_conns.c engine_link.c engine_nodes.c
-          engine_error.c engine_gap.c engine_grant.c engine_note.c engine_handover.c engine_history.c engine_jobs.c engine_late.c engine_namespace.c engine_overtake.c engine_queue.c engine_receipt.c engine_report.c engine_send.c engine_session.c engine_stats.c engine_tubes.c engine_watch.c
+  SOURCES engine.c
+    client/client.c client/client_abandoned.c client/client_ahead.c client/client_command.c
+    client/client_grant.c client/client_handover.c client/client_jobs.c client/client_namespace.c
+    client/client_overtake.c client/client_reply.c client/client_route.c client/client_slot.c
+    client/client_stats.c client/client_tubes.c client/clients.c
+    delivery/delivery_guard.c delivery/delivery_replies.c
+    session/session.c session/session_conns.c session/session_gap.c session/session_level.c
+    session/session_reads.c session/session_requests.c session/session_send.c
+    leader/leader_cluster.c leader/leader_nodes.c leader/leader_reset.c leader/leader_stream.c
+    leader/leader_watch.c
   LINK px_protocol cb_wire cb_base)

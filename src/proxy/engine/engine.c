@@ -1,127 +1,67 @@
+/* Creates the engine's layers, and passes each event to the one that it concerns. */
 #include "proxy/engine/engine.h"
 
-#include "common/base/cb_math.h"
-#include "common/base/cb_mem.h"
-#include "proxy/engine/engine_handover.h"
-#include "proxy/engine/engine_internal.h"
-#include "proxy/engine/engine_namespace.h"
-
-static void copy_config(struct engine *e, const struct engine_config *config)
-{
-    e->config = *config;
-    e->config.name = cb_strdup(config->name);
-    e->config.address = cb_strdup(config->address);
-    e->config.host = cb_strdup(config->host != NULL ? config->host : "");
-}
-
-/* The strings of our copy were allocated, whatever the type says. */
-static void free_const(const void *p)
-{
-    union {
-        const void *constant;
-        void *own;
-    } u = {.constant = p};
-    cb_free(u.own);
-}
+#include "proxy/engine/client/client.h"
 
 struct engine *
 engine_create(const struct engine_config *config, const struct engine_ops *ops, uint64_t now_ns)
 {
     struct engine *e = cb_calloc(1, sizeof *e);
-    e->ops = *ops;
-    e->now_ns = now_ns;
+    e->env = (struct engine_env){.ops = *ops, .now_ns = now_ns};
+    e->leader = leader_create(&e->env, config);
+    const struct session_owner owner = {config->name, config->address, config->started_ns,
+                                        config->random};
+    e->session = session_create(&e->env, e->leader, &owner, &clients_events, e);
+    e->delivery = delivery_create(&e->env, e->session);
+    e->host = cb_strdup(config->host != NULL ? config->host : "");
+    e->job_size_max = config->job_size_max;
     e->jobs_check_ns = ENGINE_NEVER;
-    copy_config(e, config);
-    cb_rng_init(&e->rng, config->seed);
     cb_list_init(&e->clients);
     cb_list_init(&e->blocked);
-    cb_list_init(&e->waiting);
+    cb_list_init(&e->entering);
     cb_list_init(&e->lingering);
-    cb_list_init(&e->unconfirmed);
-    cb_map_init(&e->by_conn);
-    cb_list_init(&e->reads_unsent);
-    cb_list_init(&e->reads_sent);
-    cb_map_init(&e->by_read);
-    cb_map_init(&e->late.guarded);
-    cb_list_init(&e->early.notes);
-    cb_map_init(&e->early.recent_tubes);
-    cb_map_init(&e->busy_lists);
-    engine_queue_init(&e->queue, 1);
-    engine_nodes_init(e);
-    engine_cluster_init(e);
-    engine_link_init(e);
     return e;
-}
-
-void engine_set_name(struct engine *e, const char *name)
-{
-    CB_ASSERT(e->link.attach_number == 0);
-    free_const(e->config.name);
-    e->config.name = cb_strdup(name);
 }
 
 void engine_destroy(struct engine *e)
 {
     CB_ASSERT(e->n_clients == 0);
-    engine_cluster_fini(e);
-    engine_late_fini(e);
-    engine_notes_drop(e);
-    cb_map_fini(&e->early.recent_tubes);
-    cb_buf_fini(&e->early.deletes);
+    while (e->namespaces != NULL) {
+        struct engine_namespace *ns = e->namespaces;
+        e->namespaces = ns->next;
+        cb_free(ns);
+    }
+    cb_map_fini(&e->recent_tubes);
     cb_map_fini(&e->busy_lists);
-    engine_namespaces_fini(e);
-    engine_queue_fini(&e->queue);
-    cb_map_fini(&e->by_conn);
-    cb_map_fini(&e->by_read);
-    cb_buf_fini(&e->profile);
-    cb_buf_fini(&e->refused_namespaces);
-    cb_buf_fini(&e->received_jobs);
-    wire_to_node_fini(&e->message);
-    free_const(e->config.name);
-    free_const(e->config.address);
-    free_const(e->config.host);
+    cb_free(e->host);
+    delivery_destroy(e->delivery);
+    session_destroy(e->session);
+    leader_destroy(e->leader);
     cb_free(e);
+}
+
+struct engine_client *engine_client_connected(struct engine *e, void *user, uint64_t now_ns)
+{
+    e->env.now_ns = now_ns;
+    struct engine_client *c = client_create(e, user);
+    session_begin_conn(e->session, &c->conn);
+    return c;
+}
+
+/* ---- the stream and the watches ---- */
+
+/* Sets the time. Returns false for an event of a stream that has been closed. */
+static bool is_current(struct engine *e, uint32_t node, uint64_t now_ns)
+{
+    e->env.now_ns = now_ns;
+    return leader_has_stream(e->leader, node);
 }
 
 void engine_stream_writable(struct engine *e, uint32_t node, uint64_t now_ns)
 {
-    e->now_ns = now_ns;
-    if (e->link.state != ENGINE_LINK_DOWN && e->link.node == node) {
-        e->link.writable = true;
+    if (is_current(e, node, now_ns)) {
+        session_writable(e->session);
     }
-}
-
-static bool take_message(struct engine *e, const struct wire_to_proxy *m)
-{
-    engine_gap_check(e);
-    if (!engine_link_take(e, m)) {
-        return false;
-    }
-    if (m->has_levels || m->has_attached) {
-        e->levels = m->has_levels ? m->levels : (struct wire_levels){0};
-    }
-    e->refuses_clients = m->refuses_clients;
-    cb_buf_clear(&e->refused_namespaces);
-    cb_buf_append(&e->refused_namespaces, m->refused_namespaces.ptr, m->refused_namespaces.len);
-    e->link.window = m->window != 0 ? m->window : e->link.window;
-    e->link.allowed_bytes = m->allowed_bytes;
-    e->level = (uint32_t)cb_max(e->level, e->levels.cluster);
-    bool had_notes = e->has_notes;
-    e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
-    e->has_receipts |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_TRACKED].level;
-    e->has_level_7 |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_LATE].level;
-    if (e->has_notes && !had_notes) {
-        engine_conns_announce(e);
-    }
-    engine_fence(e); /* before anything is answered */
-    if (!engine_take_results(e, m) || !engine_take_applied(e, m->applied_request)) {
-        return false;
-    }
-    if (m->expect != 0 && !engine_link_expect(e, m->expect, m->confirmed_seq)) {
-        return false;
-    }
-    engine_take_reads(e, m);
-    return true;
 }
 
 void engine_stream_message(struct engine *e,
@@ -129,27 +69,106 @@ void engine_stream_message(struct engine *e,
                            const struct wire_to_proxy *m,
                            uint64_t now_ns)
 {
-    e->now_ns = now_ns;
-    if (e->link.state == ENGINE_LINK_DOWN || e->link.node != node) {
-        return;
+    if (is_current(e, node, now_ns)) {
+        session_take(e->session, m);
+        clients_unblock(e);
     }
-    if (!engine_link_refuse(e, m) && !take_message(e, m)) {
-        engine_link_abandon(e, ENGINE_NOTE_BAD_MESSAGE, 0);
+}
+
+void engine_stream_progress(struct engine *e, uint32_t node, uint64_t now_ns)
+{
+    if (is_current(e, node, now_ns)) {
+        session_progress(e->session);
     }
-    engine_unblock(e);
 }
 
 void engine_stream_garbage(struct engine *e, uint32_t node, uint64_t now_ns)
 {
-    e->now_ns = now_ns;
-    if (e->link.node == node) {
-        engine_link_abandon(e, ENGINE_NOTE_BAD_MESSAGE, 0);
+    if (is_current(e, node, now_ns)) {
+        leader_abandon(e->leader, ENGINE_NOTE_BAD_MESSAGE, 0);
     }
+}
+
+void engine_stream_closed(
+    struct engine *e, uint32_t node, const char *text, const char *leader, uint64_t now_ns)
+{
+    if (is_current(e, node, now_ns)) {
+        session_stream_closed(e->session, text, leader);
+    }
+}
+
+void engine_watch_told(struct engine *e,
+                       uint32_t node,
+                       const struct wire_leadership *m,
+                       uint64_t now_ns)
+{
+    e->env.now_ns = now_ns;
+    if (!session_is_superseded(e->session)) {
+        leader_watch_report(e->leader, node, m);
+    }
+}
+
+void engine_watch_closed(struct engine *e, uint32_t node, uint64_t now_ns)
+{
+    e->env.now_ns = now_ns;
+    leader_watch_closed(e->leader, node);
+}
+
+/* ---- time ---- */
+
+void engine_tick(struct engine *e, uint64_t now_ns)
+{
+    e->env.now_ns = now_ns;
+    if (!session_is_superseded(e->session)) {
+        session_check_lease(e->session);
+        clients_tick(e);
+        session_tick(e->session);
+    }
+}
+
+uint64_t engine_wake_ns(const struct engine *e)
+{
+    uint64_t wake = cb_min(e->jobs_check_ns, delivery_wake_ns(e->delivery));
+    wake = cb_list_is_empty(&e->lingering) ? wake : cb_min(wake, e->linger_poll_ns);
+    wake = cb_min(wake, session_wake_ns(e->session, e->n_clients > 0));
+    return session_is_superseded(e->session) ? ENGINE_NEVER : wake;
+}
+
+void engine_flush(struct engine *e, uint64_t now_ns)
+{
+    engine_tick(e, now_ns);
+    session_flush(e->session, e->mode == ENGINE_STOPPING && e->n_clients == 0);
+}
+
+/* ---- the process ---- */
+
+bool engine_has_jobs(const struct engine *e)
+{
+    bool has_job = false;
+    CLIENTS_FOREACH(c, e)
+    {
+        has_job |= c->state != CLIENT_CLOSED && engine_client_has_job(c);
+    }
+    return has_job;
+}
+
+void engine_stop(struct engine *e, uint64_t now_ns)
+{
+    e->env.now_ns = now_ns;
+    e->mode = ENGINE_STOPPING;
+    session_request_ends(e->session);
+    (void)clients_abort(e, true);
+}
+
+/* Without a leader the session is left to expire. */
+bool engine_is_stopped(const struct engine *e)
+{
+    return e->mode == ENGINE_STOPPING && e->n_clients == 0 && session_has_left(e->session);
 }
 
 void engine_drain(struct engine *e)
 {
-    e->draining = true;
+    e->refuses_puts = true;
 }
 
 void engine_set_early_delete(struct engine *e, bool on)
@@ -159,80 +178,60 @@ void engine_set_early_delete(struct engine *e, bool on)
 
 void engine_set_job_size_max(struct engine *e, uint32_t size)
 {
-    e->config.job_size_max = size;
-    CB_LIST_FOREACH(it, &e->clients)
+    e->job_size_max = size;
+    CLIENTS_FOREACH(c, e)
     {
-        CB_CONTAINER(it, struct engine_client, link)->parser.job_size_max = size;
+        c->parser.job_size_max = size;
     }
 }
 
-void engine_stop(struct engine *e, uint64_t now_ns)
+void engine_set_name(struct engine *e, const char *name)
 {
-    e->now_ns = now_ns;
-    e->stopping = true;
-    engine_conns_tell_closed(e);
-    (void)engine_abort_all(e, true);
+    session_set_name(e->session, name);
 }
 
-bool engine_is_done(const struct engine *e)
+void engine_set_profile(struct engine *e, struct cb_span profile)
 {
-    return e->stopping && e->n_clients == 0 && e->queue.len == 0;
+    session_set_profile(e->session, profile);
 }
 
-/* Without a leader the session is left to expire. */
-bool engine_is_stopped(const struct engine *e)
+/* ---- for operators ---- */
+
+const char *engine_node_address(const struct engine *e, uint32_t node)
 {
-    return engine_is_done(e) && (e->link.state != ENGINE_LINK_ATTACHED ||
-                                 (e->leave_seq != 0 && e->link.confirmed_seq >= e->leave_seq));
+    return leader_address(e->leader, node);
 }
 
-void engine_tick(struct engine *e, uint64_t now_ns)
+uint64_t engine_cluster(const struct engine *e)
 {
-    e->now_ns = now_ns;
-    engine_gap_check(e);
-    engine_clock_tick(e);
-    if (!e->link.fenced) {
-        engine_fence(e);
-    }
-    if (e->link.state != ENGINE_LINK_ATTACHED) {
-        engine_drop_abandoned(e, false);
-    }
-    engine_namespaces_tick(e);
-    engine_receipts_tick(e);
-    engine_jobs_tick(e);
-    engine_cluster_tick(e);
-    engine_history_tick(e);
-    engine_watch_tick(e);
-    engine_link_tick(e);
+    return leader_cluster(e->leader);
 }
 
-uint64_t engine_wake_ns(const struct engine *e)
+const struct wire_leadership *engine_members(const struct engine *e)
 {
-    if (e->is_superseded) {
-        return ENGINE_NEVER;
-    }
-    uint64_t wake = cb_min(engine_link_wake_ns(e), e->jobs_check_ns);
-    uint64_t watch = engine_watch_wake_ns(e);
-    wake = watch < wake ? watch : wake;
-    uint64_t choice = engine_cluster_wake_ns(e);
-    wake = choice < wake ? choice : wake;
-    wake = cb_min(wake, cb_min(engine_receipts_wake_ns(e), engine_gap_wake_ns(e)));
-    if (e->conns_due_ns > e->now_ns && e->conns_due_ns < wake) {
-        wake = e->conns_due_ns;
-    }
-    wake = e->early.due_ns > e->now_ns ? cb_min(wake, e->early.due_ns) : wake;
-    bool retries_reads = e->reads_retry_ns != 0 && !cb_list_is_empty(&e->reads_unsent);
-    if (e->link.state == ENGINE_LINK_ATTACHED && e->link.writable && retries_reads &&
-        e->reads_retry_ns < wake) {
-        wake = e->reads_retry_ns;
-    }
-    return wake;
+    return leader_members(e->leader);
 }
 
-void engine_flush(struct engine *e, uint64_t now_ns)
+bool engine_is_stale_address(const struct engine *e, const char *address)
 {
-    engine_tick(e, now_ns);
-    if (engine_has_to_send(e)) {
-        engine_send(e);
-    }
+    return leader_is_stale_address(e->leader, address);
+}
+
+struct engine_report engine_report(const struct engine *e)
+{
+    struct engine_report report = {
+        .is_draining = e->refuses_puts,
+        .deletes_early = e->deletes_early,
+        .clients = e->n_clients,
+        .errors_dropped = e->errors_dropped,
+        .commands = e->tallies,
+        .namespaces = e->namespaces,
+    };
+    session_report(e->session, &report);
+    return report;
+}
+
+void engine_report_early_deletes(const struct engine *e)
+{
+    session_log_early_deletes(e->session);
 }

@@ -149,6 +149,7 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
     }
     for (uint32_t i = 0; i < m->n_reads; i++) {
         trace_read(r, b, &m->reads[i]);
+        r->last_read = m->reads[i].read;
     }
     for (uint32_t i = 0; i < m->n_counts; i++) {
         cb_buf_printf(b, "+%u=%ju; ", m->counts[i].counter, (uintmax_t)m->counts[i].increment);

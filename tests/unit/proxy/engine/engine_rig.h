@@ -43,6 +43,7 @@ struct rig {
     uint32_t revision;           /* of the protocol, as that understands it */
     uint32_t node;               /* with the open stream */
     uint64_t last_seq;           /* of the last message sent */
+    uint64_t last_read;          /* that was sent */
     uint32_t last_tag;           /* of the last one with requests */
     uint64_t last_position;      /* of the last request */
     struct wire_backlog backlog; /* of the last message sent */

@@ -1,6 +1,6 @@
 /* Proves what one client sees and what is asked of the cluster for it: numbers, places of reads,
  * order of answers, the end of a connection, counts of what the proxy answers alone. */
-#include "proxy/engine/engine_internal.h"
+#include "proxy/engine/client/client.h"
 #include "unit/proxy/engine/engine_rig.h"
 
 static void commands_go_without_waiting(void **state)
@@ -222,14 +222,14 @@ static void long_lists_that_nobody_reads(void **state)
     rig_write(&r, 0, "list-tubes\r\n");
     rig_write(&r, 1, "list-tubes\r\n");
     rig_flush(&r);
-    r.clients[0].engine_client->out_pending = 300 * CB_MIB;
+    r.clients[0].engine_client->replies.unwritten = 300 * CB_MIB;
     list_part(&r, 2, "a", 0, true);
     list_part(&r, 2, "b", 1, true);
     list_part(&r, 2, "c", 2, false);
     rig_got(&r, 1, "OUT_OF_MEMORY\r\n");
     list_part(&r, 1, "a", 0, false); /* a short one */
     rig_got(&r, 0, "OK 8\r\n---\n- a\n\r\n");
-    r.clients[0].engine_client->out_pending = 0;
+    r.clients[0].engine_client->replies.unwritten = 0;
     rig_write(&r, 1, "list-tubes\r\n");
     rig_writable(&r);
     list_part(&r, 3, "a", 0, false);

@@ -1,8 +1,8 @@
 /* A proxy knows whether a client holds a job, whatever their number and however they are lost. */
 #include <stdio.h>
 
+#include "proxy/engine/client/client.h"
 #include "proxy/engine/engine_handover.h"
-#include "proxy/engine/engine_internal.h"
 #include "unit/proxy/engine/engine_rig.h"
 
 #define HELD_JOBS "kind=14"
@@ -18,7 +18,7 @@ static struct engine_client *client(void)
 
 static uint64_t last_request(void)
 {
-    return engine_queue_next(&r->engine->queue) - 1;
+    return session_requests(r->engine->session).end - 1;
 }
 
 static void start(uint32_t revision)
@@ -56,7 +56,7 @@ static void count(uint64_t n)
     rig_deliver(r, r->last_seq, last_request());
     rig_sleep(r, 500);
     rig_sends(r, HELD_JOBS, "close");
-    rig_read_result(r, r->engine->last_read, true)->held_jobs = n;
+    rig_read_result(r, r->last_read, true)->held_jobs = n;
     rig_deliver(r, r->last_seq, last_request());
     rig_got(r, 0, "");
 }
@@ -120,7 +120,7 @@ static void doubt_after_a_handover_ends_when_the_client_holds_nothing(CB_UNUSED 
     rig_attached(r, 9, requests, last_result);
     rig_deliver(r, 1, requests);
     for (uint64_t job = 1; job <= 5; job++) {
-        assert_true(engine_jobs_may_contain(client(), job));
+        assert_true(jobs_may_contain(client(), job));
         run("delete", job, WIRE_DELETED);
     }
     assert_true(engine_client_has_job(client()));
@@ -135,7 +135,7 @@ static void the_ids_of_lost_jobs_are_limited(CB_UNUSED void **state)
     reserve(1, 3 * (uint64_t)CB_CLIENT_LOST_JOBS_MAX);
     count(1);
     assert_int_equal(client()->jobs.by_id.len, 1 + CB_CLIENT_LOST_JOBS_MAX);
-    assert_true(engine_jobs_may_contain(client(), 1)); /* it may be the one that is held */
+    assert_true(jobs_may_contain(client(), 1)); /* it may be the one that is held */
     rig_fini(r);
 }
 

@@ -1,5 +1,5 @@
 /* A proxy refuses operations that the feature level forbids, without sending them. */
-#include "proxy/engine/engine_internal.h"
+#include "proxy/engine/client/client.h"
 #include "unit/proxy/engine/engine_rig.h"
 
 static void report(struct rig *r, struct wire_levels levels)
@@ -39,7 +39,7 @@ static void a_leader_that_reports_no_level_is_named(void **state)
     cb_buf_append(&r.clients[0].got, "", 1);
     const char *reply = (const char *)cb_buf_span(&r.clients[0].got).ptr;
     assert_non_null(strstr(reply, "UNSUPPORTED needs feature level 3; upgrade "));
-    assert_non_null(strstr(reply, r.engine->nodes[r.node].address));
+    assert_non_null(strstr(reply, engine_node_address(r.engine, r.node)));
     rig_fini(&r);
 }
 

@@ -1,5 +1,5 @@
 /* An outage neither multiplies a producer's tries nor uses up a job's attempts. */
-#include "proxy/engine/engine_internal.h"
+#include "proxy/engine/client/client.h"
 #include "unit/proxy/engine/engine_rig.h"
 
 #define PUT "put 0 0 60 1\r\nx\r\n"
@@ -7,10 +7,10 @@
 /* Returns the number of queued requests with that operation. */
 static unsigned queued(const struct rig *r, enum cb_op op)
 {
-    const struct engine_queue *q = &r->engine->queue;
+    const struct session_range open = session_requests(r->engine->session);
     unsigned n = 0;
-    for (uint64_t number = q->first; number < engine_queue_next(q); number++) {
-        n += engine_queue_get(q, number)->wire.command.op == op;
+    for (uint64_t number = open.first; number < open.end; number++) {
+        n += session_request_at(r->engine->session, number)->wire.command.op == op;
     }
     return n;
 }
@@ -54,7 +54,7 @@ static unsigned puts_left_of(const char *bytes)
     rig_connect(&r, 0);
     rig_closed(&r, "gone", NULL);
     rig_write(&r, 0, bytes);
-    assert_false(CB_CONTAINER(r.engine->clients.next, struct engine_client, link)->paused);
+    assert_false(CB_CONTAINER(r.engine->clients.next, struct engine_client, link)->is_paused);
     rig_eof(&r, 0);
     rig_sleep(&r, 5500); /* simulated time, past the 5 s that an abandoned put is kept */
     rig_flush(&r);

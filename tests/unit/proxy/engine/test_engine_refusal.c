@@ -1,5 +1,5 @@
 /* While the leader has no memory for more connections, those that exist keep working. */
-#include "proxy/engine/engine_internal.h"
+#include "proxy/engine/client/client.h"
 #include "unit/proxy/engine/engine_rig.h"
 
 static void set_refusal(struct rig *r, bool refuses)
@@ -63,11 +63,11 @@ static void a_large_peek_is_refused_while_clients_do_not_read(void **state)
     rig_connect(&r, 1);
     rig_write(&r, 1, "peek 7\r\n");
     rig_flush(&r);
-    r.clients[0].engine_client->out_pending = 300 * CB_MIB;
+    r.clients[0].engine_client->replies.unwritten = 300 * CB_MIB;
     rig_read_result(&r, 1, true)->body = cb_span(body, sizeof(body));
     rig_deliver(&r, r.last_seq, 0);
     rig_got(&r, 1, "OUT_OF_MEMORY\r\n");
-    r.clients[0].engine_client->out_pending = 0;
+    r.clients[0].engine_client->replies.unwritten = 0;
     rig_fini(&r);
 }
 
