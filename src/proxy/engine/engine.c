@@ -144,12 +144,13 @@ void engine_flush(struct engine *e, uint64_t now_ns)
 
 bool engine_has_jobs(const struct engine *e)
 {
-    bool has_job = false;
     CLIENTS_FOREACH(c, e)
     {
-        has_job |= c->state != CLIENT_CLOSED && engine_client_has_job(c);
+        if (c->state != CLIENT_CLOSED && engine_client_has_job(c)) {
+            return true;
+        }
     }
-    return has_job;
+    return false;
 }
 
 void engine_stop(struct engine *e, uint64_t now_ns)

@@ -13,7 +13,7 @@ import subprocess
 
 from cbtest import ROOT, testing
 
-FIRST, SECOND, THIRD, FOURTH = "29a3497", "4865a57", "2f245bae", "2a020ae0"  # 0.1.0 to 0.4.0
+FIRST, SECOND, THIRD, FOURTH, FIFTH = "29a3497", "4865a57", "2f245bae", "2a020ae0", "42e8bb6f"  # 0.1.0 to 0.5.0
 LAST = FOURTH
 GIT = ["git", "-C", ROOT, "-c", "safe.directory=*"]
 PROGRAMS = ("coolbeans-node", "coolbeans-proxy", "coolbeans")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A rolling upgrade from 0.3.0 or later under load, with policies. Their results stay those of the old release until
 the last node is upgraded, and their stored state stays in force afterwards. Old proxies work with the new nodes, and
-hand their clients over to the new proxy."""
+hand their clients over to the new proxy. A release with the same feature level also takes them back."""
 
 import itertools
 import random
@@ -15,7 +15,7 @@ from cbtest.load import Loads
 from cbtest.service import Service
 from cbtest.testing import check, equal, say, until
 
-OLD_LEVELS = {releases.THIRD: 5, releases.FOURTH: 6}
+OLD_LEVELS = {releases.THIRD: 5, releases.FOURTH: 6, releases.FIFTH: 7}
 RECEIPTS = 6  # the feature level of resend-window and groups
 POLICIES = {
     "load-*": ["dedup-window=1h", "unique=body", "max-attempts=1000"],
@@ -100,8 +100,8 @@ def roll_back(c, name, old):
     c.start(name)
 
 
-def hand_over(c, proxy):
-    """Replaces the old proxy while its clients hold a job, wait for one, and send a put."""
+def hand_over(c, proxy, programs):
+    """Replaces the proxy while its clients hold a job, wait for one, and send a put."""
     with c.client("p2") as holder, c.client("p2") as waiter, c.client("p2") as producer:
         holder.use("handed")
         held = holder.put(b"held")
@@ -111,7 +111,7 @@ def hand_over(c, proxy):
         producer.use("handed")
         producer.send(b"put 0 0 60 5\r\nhe")
         until("the worker waits", PATIENCE_S, lambda: holder.stats_tube("handed")["current-waiting"] == 1)
-        proxy.program = c.bin / "coolbeans-proxy"
+        proxy.program = programs / "coolbeans-proxy"
         proxy.restart()
         producer.send(b"llo\r\n")
         job = int(producer.reply(r"INSERTED (\d+)")[1])
@@ -178,8 +178,9 @@ def upgrade(options):
             load.work_on()
             policies.check(LEVEL)
             say(f"old proxies work at feature level {LEVEL}")
-            hand_over(c, proxy)
-            load.work_on()
+            for programs in [c.bin, old, c.bin] if old_level == LEVEL else [c.bin]:
+                hand_over(c, proxy, programs)
+                load.work_on()
             kept.compare()
             equal(load.closed(), [0, 0], "connections that closed")
         kept.delete()

@@ -5,6 +5,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_namespace.h"
 #include "proxy/engine/client/client.h"
+
 /* Limits a burst to the puts of this time. After a restart or a failover, they arrive together. */
 #define BURST_NS (10 * CB_NS_PER_S)
 
