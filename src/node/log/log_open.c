@@ -77,12 +77,13 @@ static int first_file(struct log *l, struct log_reader *o, struct log_segment *s
 {
     const struct log_disk_ops *ops = o->disk->ops;
     log_name_open(s->name, ++o->names);
-    int error = ops->create(o->disk, s->name, s->size, LOG_ZEROS_MAX, &s->file);
+    /* No append waits yet, and on a slow disk each further step would delay the start. */
+    int error = ops->create(o->disk, s->name, s->size, CB_RAFT_SEGMENT_SIZE, &s->file);
     l->is_cramped = error == ENOSPC;
     error = error == ENOSPC ? take_spare(o, s) : error;
     while (error == ENOSPC && s->size / 2 >= SMALLEST) {
         s->size /= 2;
-        error = ops->create(o->disk, s->name, s->size, LOG_ZEROS_MAX, &s->file);
+        error = ops->create(o->disk, s->name, s->size, CB_RAFT_SEGMENT_SIZE, &s->file);
     }
     s->is_reusable = s->size == l->config.segment_size;
     return error;

@@ -187,8 +187,9 @@ op_write_now(struct log_disk *base, struct log_file *f, uint64_t offset, struct 
 static int fill(struct log_file *f, size_t size, size_t step)
 {
     int error = error_of(posix_fallocate(f->fd, 0, (off_t)size));
-    uint8_t *zeros = cb_aligned_malloc(LOG_BLOCK, LOG_ZEROS_MAX);
-    memset(zeros, 0, LOG_ZEROS_MAX);
+    size_t most = step > LOG_ZEROS_MAX ? step : LOG_ZEROS_MAX;
+    uint8_t *zeros = cb_aligned_malloc(LOG_BLOCK, most);
+    memset(zeros, 0, most);
     for (size_t at = 0; step > 0 && at < size && error == 0; at += step) {
         size_t some = size - at < step ? size - at : step;
         error = write_synced(f, at, cb_span(zeros, some));

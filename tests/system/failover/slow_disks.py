@@ -36,7 +36,21 @@ def a_leader_is_elected(options):
             fail_over(options, sync_s, slow_members)
 
 
+def a_start_needs_few_syncs(options):
+    """Otherwise a restart during an outage would outlast the proxies' lease."""
+    sync_s = min(options.syncs)
+    with make_slowable(Cluster(options, "start", nodes=1)) as c:
+        c.kill("n1")
+        slow(c, "n1", added_s=sync_s)
+        began = time.monotonic()
+        c.start("n1")
+        c.leader(120)
+        took = time.monotonic() - began
+        say(f"with syncs of {sync_s} s, the start took {took:.2f} s")
+        check(took <= 3 + 15 * sync_s, f"the start took {took:.2f} s")
+
+
 if __name__ == "__main__":
     parser = testing.parser(__doc__)
     parser.add_argument("--syncs", type=float, nargs="+", default=[0.4, 1, 2.5], help="in seconds")
-    testing.main([a_leader_is_elected], testing.parse(parser))
+    testing.main([a_leader_is_elected, a_start_needs_few_syncs], testing.parse(parser))
