@@ -101,6 +101,9 @@ void proxy_leave_begin(struct proxy_leave *p, int signal, uint64_t timeout_ns)
         server_withhold_jobs(p->server, SERVER_DRAIN_ALL);
     } else {
         enter(p, PROXY_DRAINING, timeout_ns);
+        if (!p->is_migrating) { /* a relay withholds jobs by itself */
+            server_withhold_jobs(p->server, SERVER_DRAIN_ALL);
+        }
         server_drain(p->server, SERVER_DRAIN_ALL);
     }
 }

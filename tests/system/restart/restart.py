@@ -182,8 +182,17 @@ def a_stop_waits_only_for_held_jobs(options):
         jobs = [busy.put(b"job") and busy.reserve()[0] for _ in range(6)]
         forgetful.put(b"job", ttr=1)
         forgetful.reserve()
+        waiter = Client(proxy.address)
+        waiter.watch_only(["empty"])
+        waiter.send(b"reserve\r\n")
+        until("the worker waits", PATIENCE_S, lambda: busy.stats()["current-waiting"])
         proxy.restart()  # which hands over only four of the six ids
         proxy.tell(signal.SIGTERM, "proxy.stops")
+        check(waiter.is_closed(), "a worker that only waits stays")
+        busy.use("more")
+        busy.watch_only(["more"])
+        busy.put(b"job")
+        busy.ask("reserve", "TIMED_OUT")
         check(forgetful.is_closed(), "a client whose job has expired stays")
         for job in jobs:
             busy.delete(job)
