@@ -17,7 +17,7 @@
 #define CERTIFICATE_DAYS 30 /* for releases that do not report a renewal date */
 /* Slower than a turning disk. The first few writes compete with the start, and prove nothing. */
 #define WRITE_MAX_US 25000
-#define WRITES_MIN 100
+#define WRITES_MIN 20
 /* A full table of remembered puts is a little below its limit just after some have expired. */
 #define QUOTA_USED_PERCENT 95
 
