@@ -1,4 +1,4 @@
-/* Hands a session and its clients from one process to the next.
+/* Drains clients, and hands a session and its clients from one process to the next.
  *
  * What a client holds, watches and waits for is state of the cluster. So the next process only has
  * to attach as the same incarnation and go on with the same numbers; the cluster sees a proxy that

@@ -5,7 +5,9 @@
  * precede it. Those reserves keep their slots, so the replies stay in order.
  *
  * Other connections do not overtake, because a released job could then answer an earlier reserve,
- * which beanstalkd never does. */
+ * which beanstalkd never does.
+ *
+ * A reserve whose job was lost in a gap (session_gap.c) is deferred too, and sent again. */
 #include "proxy/engine/client/client.h"
 static bool is_on_held_job(const struct engine_client *c, const struct bs_command *command)
 {
