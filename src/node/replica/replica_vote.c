@@ -175,8 +175,9 @@ bool replica_vote_may_send(struct replica *r, const struct raft_message *m)
 bool replica_vote_may_recv(struct replica *r, const struct raft_message *m)
 {
     const struct replica_vote *v = &r->voting;
-    if (m->type == RAFT_REQUEST_VOTE_RESULT && !v->is_writing) {
-        const struct raft_request_vote_result *result = &m->request_vote_result;
+    const struct raft_request_vote_result *result = &m->request_vote_result;
+    /* The first pre-vote starts this member's write, and the later ones arrive during it. */
+    if (m->type == RAFT_REQUEST_VOTE_RESULT && (result->pre_vote || !v->is_writing)) {
         replica_peer_of(r, m->server_id)->owes_vote = result->pre_vote && result->vote_granted;
     }
     /* A pre-vote would start another election, and the others could make this member the leader. */

@@ -78,6 +78,26 @@ static void slow_disks_elect_a_leader_and_keep_it(void **state)
     }
 }
 
+static bool has_any_leader(struct cluster *cluster)
+{
+    return leader->view.role == REPLICA_LEADER || has_new_leader(cluster);
+}
+
+/* Two of them can become candidates, and each must then wait for the third. */
+static void three_slow_members_elect_a_leader(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 10 * (uint64_t)SEEDS; seed++) {
+        unsigned sync_ms = seed % 2 == 0 ? 1000 : 2500;
+        start(seed);
+        leader->node->disk_ms = one->node->disk_ms = other->node->disk_ms = sync_ms;
+        member_crash(leader);
+        assert_int_equal(member_boot(leader), REPLICA_STARTED);
+        cluster_run_until(&c, 3000 + 5 * (uint64_t)sync_ms, has_any_leader);
+        cluster_fini(&c);
+    }
+}
+
 static void disks_that_count_as_stalled_elect_a_leader_in_the_end(void **state)
 {
     (void)state;
@@ -121,6 +141,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slow_disks_elect_a_leader_and_keep_it),
+        cmocka_unit_test(three_slow_members_elect_a_leader),
         cmocka_unit_test(disks_that_count_as_stalled_elect_a_leader_in_the_end),
         cmocka_unit_test(a_voter_whose_disk_hangs_does_not_delay_the_others),
         cmocka_unit_test(a_vote_waits_for_free_disk_space),
