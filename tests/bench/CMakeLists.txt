@@ -12,6 +12,9 @@ cb_program(etcd_load SOURCES etcd_load.c LINK ctl_bench)
 cb_program(no_io_uring SOURCES no_io_uring.c)
 set_target_properties(no_io_uring bench_jsm bench_apply bench_groups bench_wire redis_load waitaof_load nats_load rabbit_load etcd_load
   PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+add_library(small_map MODULE small_map.c)
+set_target_properties(small_map PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+target_link_libraries(small_map PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
 
 # Daemons that count what they copy and hash. A sanitizer has a memcpy of its own.
 if(NOT CB_SANITIZE)

@@ -42,6 +42,7 @@ def measure(options, programs, tls):
     c = Cluster(options, "instructions", "--election-ms", 5000, tls=tls)
     for name in [*c.names, *c.proxies]:
         c.bins[name] = programs
+        c.env[name]["LD_PRELOAD"] = options.bin.parent / "bench/small_map.so"
         c.prefix[name] = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no",
                           f"--callgrind-out-file={c.dir}/profile.{name}"]
     with c:

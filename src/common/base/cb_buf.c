@@ -41,14 +41,9 @@ static void grow(struct cb_buf *b, size_t len)
     b->cap = cap;
 }
 
-uint8_t *cb_buf_reserve(struct cb_buf *b, size_t len)
+/* It is rarely needed, and would keep cb_buf_reserve from being inlined. */
+static __attribute__((noinline)) uint8_t *make_room(struct cb_buf *b, size_t len)
 {
-    if (b->base == NULL && len == 0) {
-        return NULL;
-    }
-    if (b->cap - b->end >= len) {
-        return b->base + b->end;
-    }
     size_t used = cb_buf_len(b);
     /* Move to the front only when that frees at least as much as it copies: amortised O(1). */
     if (b->start >= used && b->cap - used >= len) {
@@ -59,6 +54,14 @@ uint8_t *cb_buf_reserve(struct cb_buf *b, size_t len)
     b->start = 0;
     b->end = used;
     return b->base + b->end;
+}
+
+uint8_t *cb_buf_reserve(struct cb_buf *b, size_t len)
+{
+    if (b->cap - b->end < len) {
+        return make_room(b, len);
+    }
+    return b->base != NULL ? b->base + b->end : NULL;
 }
 
 void cb_buf_commit(struct cb_buf *b, size_t len)

@@ -124,7 +124,8 @@ struct core {
     struct core_compaction compaction;
     struct core_schedules schedules;
     struct core_refusals refusals;
-    uint64_t checked_ns; /* CLOCK_MONOTONIC: core_monitor.c's last checks */
+    uint64_t space_index; /* the entry for which core_space.c last decided; 0: it must again */
+    uint64_t checked_ns;  /* CLOCK_MONOTONIC: core_monitor.c's last checks */
     bool is_started;
     struct core_longest longest;
     struct histogram apply_times;

@@ -48,6 +48,7 @@ void core_monitor_turn(struct core *c)
     uint64_t now = core_now(c);
     if (now - c->checked_ns >= CHECK_NS) {
         c->checked_ns = now;
+        c->space_index = 0;
         (void)core_health(c);
         core_budget_check(c);
         core_stall_check(c);

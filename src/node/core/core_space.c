@@ -97,9 +97,14 @@ void core_space_decide(struct core *c)
 {
     struct health_table *t = &c->health;
     if (!is_current(c)) {
-        c->clients_when_full = 0;
+        c->clients_when_full = c->space_index = 0;
         return;
     }
+    /* Most turns of the loop bring neither an entry nor a report. */
+    if (c->space_index == jsm_index(c->machine) + 1) {
+        return;
+    }
+    c->space_index = jsm_index(c->machine) + 1;
     const struct budget_queue queue = core_queue(c);
     size_t voters = 0;
     size_t with_space = 0;
@@ -137,6 +142,7 @@ void core_space_heard(struct core *c, uint64_t id, const struct health_report *r
     s.view = c->view; /* the role on which the rest of the core acts */
     health_update(&c->health, &s, core_now(c));
     struct health_row *row = health_record_report(&c->health, id, r, age_ns);
+    c->space_index = 0;
     if (row != NULL) {
         row->space.queue_bytes = budget_queue_disk(core_queue(c));
         evaluate(c, row, core_queue(c));
