@@ -134,7 +134,7 @@ uint64_t session_send_wake_ns(const struct session *s)
     if (!session_is_attached(s) || !s->stream.is_writable) {
         return wake;
     }
-    bool retries_reads = s->reads.retry_ns != 0 && !cb_list_is_empty(&s->reads.unsent);
+    bool retries_reads = s->reads.retry_ns > now_ns && !cb_list_is_empty(&s->reads.unsent);
     wake = retries_reads ? cb_min(wake, s->reads.retry_ns) : wake;
     return cb_min(wake, s->stream.sent_ns + HEARTBEAT_NS);
 }
