@@ -22,6 +22,7 @@
 struct sim_lasting {
     uint64_t began_ns;
     uint64_t delay_ns;
+    uint64_t sync_ns;                 /* of the slow disks; 0: there are none */
     const struct sim_proxy *degraded; /* NULL: all proxies must serve */
     bool has_healthy_disks;           /* they are slow, but none has stalled */
     uint64_t
@@ -54,6 +55,7 @@ static void slow_disks(struct sim *s)
         }
     }
     s->counters.lasting_slow_disks++;
+    s->lasting->sync_ns = sync_ns;
     s->lasting->delay_ns = SYNCS_MAX * sync_ns;
     s->lasting->has_healthy_disks = sync_ns < MILLIS(CB_DISK_STALLED_MS);
 }
@@ -200,6 +202,12 @@ static void lose(struct sim_node *n)
     s->lasting->elections = s->counters.elections;
     s->lasting->index = sim_oracle_index(s->oracle);
     kill_member(n);
+    /* If it returns with a slow disk too, two candidates can compete for a third member's vote. */
+    if (s->lasting->sync_ns != 0 && sim_one_in(s, 3)) {
+        n->fake->faults.min_ns = n->fake->faults.max_ns = n->sync_ns = s->lasting->sync_ns;
+        n->stays_down = false;
+        sim_node_boot(n);
+    }
     sim_at(s, sim_now(s) + 2 * SIM_CALM_STALL_MAX_NS + s->lasting->delay_ns, on_end, s);
 }
 
