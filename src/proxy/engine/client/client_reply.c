@@ -139,7 +139,7 @@ static void end_list(struct client_slot *s)
     cb_buf_printf(&head, "OK %zu\r\n", cb_buf_len(&s->text) - LIST_HEAD);
     size_t len = cb_buf_len(&head);
     cb_buf_consume(&s->text, LIST_HEAD - len);
-    memcpy(s->text.base + s->text.start, cb_buf_span(&head).ptr, len);
+    memcpy(s->text.base + s->text.start, head.base, len);
     cb_buf_append_str(&s->text, "\r\n");
     cb_buf_fini(&head);
 }
