@@ -86,6 +86,7 @@ static void enter(struct engine_client *c)
     struct cb_buf tubes = CB_BUF_NULL;
     cb_buf_printf(&tubes, "%s/default %s/default", ns->name, ns->name);
     tubes_set(c, cb_buf_span(&tubes));
+    c->tubes.is_dirty = true;
     const struct cb_span tube = cb_span(cb_buf_span(&tubes).ptr, cb_buf_len(&tubes) / 2);
     bool is_early = tubes_may_note_early(c, tube);
     tubes_remember(e, tube);

@@ -52,6 +52,19 @@ static void commands_wait_for_the_feature_level(CB_UNUSED void **state)
     rig_sends(r, "#3 c1 DELETE_IN id=7", "kind=");
 }
 
+/* Its connection is opened with the ordinary `default`, which must not stay. */
+static void a_client_that_connects_before_the_leader_gets_its_own_tubes(CB_UNUSED void **state)
+{
+    rig_fini(r);
+    rig_init(r);
+    r->revision = WIRE_PROTOCOL_REVISION;
+    connect_to_shop(0);
+    rig_flush(r);
+    rig_attached(r, 9, 0, 0);
+    set_level(7);
+    rig_sends(r, "#2 c1 CONN_SET body=shop/default shop/default; #3 c1 NAMESPACE_OPEN", "kind=");
+}
+
 static void a_later_connection_needs_no_log_entry(CB_UNUSED void **state)
 {
     open_shop();
@@ -233,6 +246,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(commands_wait_for_the_feature_level),
+        TEST(a_client_that_connects_before_the_leader_gets_its_own_tubes),
         TEST(a_later_connection_needs_no_log_entry),
         TEST(a_reserve_counts_as_waiting_once_it_is_applied),
         TEST(a_port_check_closes_without_a_leader),
