@@ -595,7 +595,9 @@ void sim_answers_check(struct sim *s)
 {
     struct sim_answers *a = s->answers;
     struct records x;
-    qsort(a->results, a->n_results, sizeof a->results[0], compare_results);
+    if (a->n_results > 0) {
+        qsort(a->results, a->n_results, sizeof a->results[0], compare_results);
+    }
     index_records(s, &x);
     for (size_t i = 0; i < a->n_bindings; i++) {
         check_conn(s, &x, &a->bindings[i]);

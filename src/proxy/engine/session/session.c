@@ -121,7 +121,7 @@ void session_stream_closed(struct session *s, const char *text, const char *hint
 {
     static const char prefix[] = "superseded"; /* "superseded by ADDRESS" */
     if (strncmp(text, prefix, strlen(prefix)) == 0) {
-        const char *space = strrchr(text, ' ');
+        const char *space = memrchr(text, ' ', strlen(text));
         session_set_state(s, SESSION_SUPERSEDED);
         (void)s->events->lapsed(s->ctx, SESSION_LOST);
         s->env->ops.superseded(s->env->ops.ctx, cb_span_str(space != NULL ? space + 1 : ""));
