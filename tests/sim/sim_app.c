@@ -315,8 +315,10 @@ static bool connect_once(struct app *a)
     }
     a->expects_close = false;
     char text[TEXT_MAX];
-    snprintf(text, sizeof text, "use %s\r\n", app_tube(a, a->tube->name));
-    (void)add_command(a, NULL, text);
+    if (strcmp(app_tube(a, a->tube->name), "default") != 0) {
+        snprintf(text, sizeof text, "use %s\r\n", app_tube(a, a->tube->name));
+        (void)add_command(a, NULL, text);
+    }
     if (a->is_worker) {
         snprintf(text, sizeof text, "watch %s\r\n", app_tube(a, a->tube->name));
         (void)add_command(a, NULL, text);

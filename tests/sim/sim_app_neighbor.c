@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "common/base/cb_mem.h"
+#include "model/model.h"
 #include "sim/sim_app.h"
+#include "sim/sim_socket_internal.h"
 
 /* Its own namespace stays empty, so every job that it finds is somebody else's. */
 struct neighbor {
@@ -28,6 +30,20 @@ static void on_tried(struct app *a, const struct app_reply *r)
     try_later(a);
 }
 
+/* It sends no `use`, so only the proxy can have moved it to its namespace's default tube. */
+static void on_requested(struct app *a, const struct app_reply *r)
+{
+    const struct sim_socket *k = a->socket;
+    const struct model_conn *c =
+        app_is(r, "NOT_FOUND") && k != NULL && k->instance == a->proxy->instance
+            ? model_conn(sim_oracle_model(a->sim->oracle), a->proxy->session, k->engine_number)
+            : NULL;
+    if (c != NULL && !cb_span_eq(model_span(c->used->name), cb_span_str(a->tube->name))) {
+        sim_fail(a->sim, "P36", "a client of a namespace uses a tube outside it");
+    }
+    on_tried(a, r);
+}
+
 static void try_id(struct app *a)
 {
     static const char *const commands[] = {"delete", "kick-job", "peek", "stats-job"};
@@ -36,7 +52,8 @@ static void try_id(struct app *a)
         p = p->next;
     }
     a->job_id = p != NULL ? p->id : 1;
-    app_send(a, on_tried, "%s %" PRIu64, commands[sim_between(a->sim, 0, 3)], a->job_id);
+    uint64_t which = sim_between(a->sim, 0, 3); /* the first two are requests */
+    app_send(a, which < 2 ? on_requested : on_tried, "%s %" PRIu64, commands[which], a->job_id);
 }
 
 void app_start_neighbor(struct sim *s, struct seen_tube *t)
