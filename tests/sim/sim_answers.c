@@ -233,6 +233,18 @@ static void withdraw_grant(struct sim_answers *a, uint64_t instance, const struc
     }
 }
 
+/* A read may also wait for requests of other connections. The next read need not, so `after` alone
+ * does not give the order of one connection's reads. */
+static uint64_t place_of_last_look(const struct sim_answers *a, uint64_t instance, uint64_t conn)
+{
+    for (size_t i = a->n_looks; i-- > 0;) {
+        if (a->looks[i].instance == instance && a->looks[i].conn == conn) {
+            return a->looks[i].after;
+        }
+    }
+    return 0;
+}
+
 void sim_answers_looks(struct sim_answers *a, uint64_t instance, const struct wire_to_node *m)
 {
     for (uint32_t i = 0; i < m->n_requests; i++) {
@@ -245,8 +257,9 @@ void sim_answers_looks(struct sim_answers *a, uint64_t instance, const struct wi
         if (r->kind != WIRE_READ_RESERVE || find_look(a, instance, r->read) != NULL) {
             continue; /* or it is asked again */
         }
+        uint64_t after = cb_max(r->after, place_of_last_look(a, instance, r->conn));
         a->looks = room(a->looks, a->n_looks, &a->cap_looks, sizeof a->looks[0]);
-        a->looks[a->n_looks++] = (struct look){instance, r->conn, r->read, r->after, NO_RESULT};
+        a->looks[a->n_looks++] = (struct look){instance, r->conn, r->read, after, NO_RESULT};
     }
 }
 

@@ -147,7 +147,8 @@ static void on_work(void *arg)
     struct work *w = arg;
     struct sim *s = w->node->sim;
     w->run(w->arg);
-    bool may_be_long = s->options.faults != 0 && s->lasting == NULL;
+    /* A degradation must begin in a healthy cluster, and must then be the only fault. */
+    bool may_be_long = s->options.faults != 0 && !(s->options.has_lasting && s->faults_are_over);
     uint64_t most = sim_one_in(s, 30) && may_be_long ? LONG_WORK_NS : WORK_NS;
     uint64_t done_ns = sim_now(s) + sim_between(s, 0, most);
     if (most == LONG_WORK_NS) {

@@ -10,6 +10,7 @@
 #define STATE_MAX_NS (2000 * FAKE_NS_PER_MS)
 #define MAX_NS (2 * FAKE_NS_PER_MS)
 #define HEAD_SIZE 64
+#define HEAR_NS (100 * FAKE_NS_PER_MS)
 #define SOIL 0x5a
 #define SOILED_SIZE 8192
 
@@ -146,6 +147,20 @@ static size_t size_of(const struct raft_message *m)
     return size;
 }
 
+/* The real transport gives a follower an empty AppendEntries on each tick in which bytes of a long
+ * message have come from its leader (ADR 7). */
+static void hear_leader(struct fake_node *to, const struct packet *p, uint64_t from, uint64_t until)
+{
+    const struct raft_message heartbeat = {.type = RAFT_APPEND_ENTRIES,
+                                           .server_id = p->m.server_id,
+                                           .append_entries = {.term = p->m.append_entries.term}};
+    for (uint64_t at = from + HEAR_NS; at < until; at += HEAR_NS) {
+        struct packet *h = packet_make(&heartbeat);
+        memcpy(h->address, p->address, sizeof h->address);
+        fake_schedule(to, at, packet_run, packet_drop, h);
+    }
+}
+
 static void send_copy(struct fake_node *n, struct fake_node *to, const struct raft_message *m)
 {
     struct fake_world *w = n->world;
@@ -173,6 +188,9 @@ static void send_copy(struct fake_node *n, struct fake_node *to, const struct ra
         at += fake_between(w, 0, f->late_max_ns);
     } else {
         at = *busy = (at > *busy ? at : *busy) + travel_ns; /* a link keeps its order */
+        if (m->type == RAFT_APPEND_ENTRIES) {
+            hear_leader(to, p, at - travel_ns, at);
+        }
     }
     fake_schedule(to, at, packet_run, packet_drop, p);
 }
