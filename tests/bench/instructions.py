@@ -50,6 +50,7 @@ def measure(options, programs, tls):
             generator.run(options.bin, c.listen, *arguments, "--jobs", jobs, "--keep", timeout=600)
 
         count(c, lambda: run(rounds.cycle(64), 200))  # the first run of each function is translated
+        # The sleep is the measurement: it shows what the daemons execute without clients.
         idle, idle_s = count(c, lambda: time.sleep(IDLE_S))
         figures = {}
         for name, (factor, arguments) in LOADS.items():

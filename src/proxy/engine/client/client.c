@@ -97,12 +97,17 @@ static bool run_next(struct engine_client *c)
     return may_run;
 }
 
+static bool is_at_line_start(const struct engine_client *c)
+{
+    return c->parser.state == BS_AT_LINE && c->parser.line_len == 0;
+}
+
 /* Returns false if `in` has no complete command, or if that must wait. */
 static bool parse_and_run(struct engine_client *c, struct cb_span *in)
 {
     struct bs_command command = {0};
     size_t used = 0;
-    bool is_whole_line = c->parser.state == BS_AT_LINE && c->parser.line_len == 0;
+    bool is_whole_line = is_at_line_start(c);
     enum bs_parse_result what = bs_parse(&c->parser, *in, &used, &command);
     struct cb_span line = cb_span(in->ptr, used);
     in->ptr += used;
@@ -139,7 +144,7 @@ static void take_all(struct engine_client *c, struct cb_span *in)
 
 static bool is_between_lines(const struct engine_client *c)
 {
-    return cb_buf_len(&c->in) == 0 && c->parser.state == BS_AT_LINE && c->parser.line_len == 0;
+    return cb_buf_len(&c->in) == 0 && is_at_line_start(c);
 }
 
 /* ---- the end ---- */

@@ -93,7 +93,8 @@ void session_drop_requests(struct session *s, uint64_t number)
 struct session_range session_requests(const struct session *s)
 {
     const struct session_queue *q = &s->queue;
-    return (struct session_range){q->first, cb_max(q->first, q->last_sent + 1), q->first + q->len};
+    return (struct session_range){q->first, cb_max(q->first, q->last_sent + 1),
+                                  session_next_number(s)};
 }
 
 struct session_request *session_request_at(const struct session *s, uint64_t number)
