@@ -367,6 +367,8 @@ void sim_apps_start(struct sim *s);
 bool sim_apps_policies(struct sim *s, struct cb_buf *out);
 /* The policies that were sent at that time are set. */
 void sim_apps_begin(struct sim *s, uint64_t sent_ns);
+/* The log has a command that a client of this proxy sent at `sent_ns`. */
+void sim_apps_session_confirmed(const struct sim_proxy *p, uint64_t sent_ns);
 /* The proxy has exited, or has learnt that its session ended. */
 void sim_apps_session_ended(const struct sim_proxy *p);
 /* For the oracle's on_incident; `data` is the simulation. */

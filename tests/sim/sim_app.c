@@ -136,8 +136,7 @@ record(struct app *a, const struct app_command *c, struct app_reply *r, const ch
     }
     /* The proxy acknowledges an error text by itself, so that INSERTED confirms nothing. */
     if ((c->put != NULL && app_is(r, "INSERTED")) || app_is(r, "DELETED")) {
-        uint64_t *of_proxy = &a->sim->apps->proxies[a->proxy->number].confirmed_ns;
-        *of_proxy = cb_max(*of_proxy, c->sent_ns);
+        sim_apps_session_confirmed(a->proxy, c->sent_ns);
         a->conn->confirmed_ns = c->sent_ns;
     }
 }
@@ -191,6 +190,7 @@ static void record_end(struct app *a)
         }
     }
     a->conn->closed_ns = sim_now(a->sim);
+    a->conn->noticed_ns = a->n_sent == 0 ? sim_now(a->sim) : SEEN_NEVER;
     a->conn->has_failed |= a->n_sent > 0;
     cb_buf_clear(&a->in);
     a->socket = NULL;
@@ -307,7 +307,8 @@ static bool connect_once(struct app *a)
     }
     struct seen_conn **conns = &a->sim->apps->proxies[a->proxy->number].conns;
     a->conn = cb_malloc(sizeof *a->conn);
-    *a->conn = (struct seen_conn){.next = *conns, .closed_ns = SEEN_NEVER};
+    *a->conn =
+        (struct seen_conn){.next = *conns, .closed_ns = SEEN_NEVER, .noticed_ns = SEEN_NEVER};
     *conns = a->conn;
     a->socket = sim_socket_open(a->proxy, &socket_ops, a);
     if (is_confined(a)) {

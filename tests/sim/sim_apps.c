@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "model/model.h"
 #include "sim/sim_app.h"
@@ -227,13 +228,26 @@ void sim_apps_begin(struct sim *s, uint64_t sent_ns)
     s->apps->have_begun = true;
 }
 
+/* A close with a command outstanding looks like a half-close until the proxy sends the reply, and
+ * the reply can need the cluster. */
+void sim_apps_session_confirmed(const struct sim_proxy *p, uint64_t sent_ns)
+{
+    struct sim_apps *apps = p->sim->apps;
+    apps->proxies[p->number].confirmed_ns = cb_max(apps->proxies[p->number].confirmed_ns, sent_ns);
+    for (struct seen_conn *c = apps->proxies[p->number].conns; c != NULL; c = c->next) {
+        if (c->noticed_ns == SEEN_NEVER && c->closed_ns < sent_ns) {
+            c->noticed_ns = sim_now(p->sim);
+        }
+    }
+}
+
 void sim_apps_session_ended(const struct sim_proxy *p)
 {
     struct sim_apps *apps = p->sim->apps;
     uint64_t confirmed_ns = apps->proxies[p->number].confirmed_ns;
     for (struct seen_conn *c = apps->proxies[p->number].conns; c != NULL; c = c->next) {
         c->is_orphaned |=
-            c->closed_ns == SEEN_NEVER || c->closed_ns + CLOSE_REPORTED_NS > confirmed_ns;
+            c->noticed_ns == SEEN_NEVER || c->noticed_ns + CLOSE_REPORTED_NS > confirmed_ns;
         c->proxy_confirmed_ns = confirmed_ns;
     }
     apps->proxies[p->number].conns = NULL;

@@ -31,6 +31,7 @@ static inline uint32_t seen_tenant(struct seen_body body)
 struct seen_conn {
     struct seen_conn *next;
     uint64_t closed_ns;
+    uint64_t noticed_ns;   /* from when its proxy can know of the close */
     uint64_t confirmed_ns; /* when its last answered put or delete was sent */
     bool has_failed;       /* it was lost, or closed with a reply outstanding */
     bool is_orphaned;      /* its proxy's session may have ended before the log had its close */
