@@ -11,10 +11,24 @@
 #define FASTER_BY 4
 /* Limits the wait for the successor's log, during which clients wait too. */
 #define CATCH_UP_MS 500
+/* A write can wait for the one before it. */
+#define WRITES_AWAITED 2
 #define RETRY_NS (5 * CB_NS_PER_S)
 #define RETRY_WHILE_CLIENTS_WAIT_NS CB_NS_PER_S
 
 /* ---- the successor ---- */
+
+/* Returns how long the member's next write will probably take. */
+static uint64_t write_ms(const struct health_row *row)
+{
+    return cb_max(row->report.disk_delay_ms, row->progress.write_ms);
+}
+
+/* Returns how long the leader waits for the successor's disk. A stalled disk gets no more. */
+static uint64_t disk_wait_ms(const struct health_row *row)
+{
+    return row != NULL ? WRITES_AWAITED * cb_min(row->progress.write_ms, CB_DISK_STALLED_MS) : 0;
+}
 
 /* Excludes the members that would not improve on this leader, or would hand leadership back. */
 static bool is_candidate(const struct health_table *t,
@@ -28,7 +42,7 @@ static bool is_candidate(const struct health_table *t,
     case HANDOVER_OPERATOR:
         return can_lead;
     case HANDOVER_DISK:
-        return can_lead && row->report.disk_delay_ms < TRANSFER_MS;
+        return can_lead && write_ms(row) < TRANSFER_MS;
     case HANDOVER_UNREACHABLE: /* certificates tend to expire together */
         return can_lead && row->report.disk_delay_ms < HANDOVER_SLOW_MS &&
                !row->report.omits_expiry;
@@ -42,7 +56,7 @@ static bool is_candidate(const struct health_table *t,
 static bool is_faster(const struct health_table *t, const struct health_row *row, uint64_t delay_ms)
 {
     uint64_t then_ms = cb_excess(delay_ms, (t->now_ns - row->contact.asked_ns) / CB_NS_PER_MS);
-    return then_ms >= HANDOVER_SLOW_MS && row->report.disk_delay_ms < then_ms / FASTER_BY;
+    return then_ms >= HANDOVER_SLOW_MS && write_ms(row) < then_ms / FASTER_BY;
 }
 
 /* A verdict changes only after seconds, so a member that has just failed is still healthy. */
@@ -53,7 +67,7 @@ is_prompt(const struct handover *h, const struct health_table *t, const struct h
            row->contact.reply == HEALTH_REPLY_MEMBER &&
            row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index &&
            (h->reason == HANDOVER_DISK ? is_faster(t, row, h->disk.delay_ms)
-                                       : row->report.disk_delay_ms < HANDOVER_SLOW_MS);
+                                       : write_ms(row) < HANDOVER_SLOW_MS);
 }
 
 /* Health comes first, then whether the member can take over at once. */
@@ -115,6 +129,7 @@ bool handover_begin(struct handover *h,
     next.reason = reason;
     next.target = target;
     next.begun_ns = t->now_ns;
+    next.voted_ns = 0;
     if (t->led_term == 0 || choose(&next, t) == NULL) {
         return false;
     }
@@ -142,19 +157,23 @@ log_transfer(const struct handover *h, const struct health_table *t, const struc
 
 void handover_continue(struct handover *h, const struct health_table *t, struct replica *replica)
 {
+    /* The choice is repeated, because a member can fail during the wait. */
+    const struct health_row *to = t->led_term != 0 ? choose(h, t) : NULL;
     /* The dissertation allows an election timeout. Only an operator's transfer takes that long. */
     uint64_t limit_ms = cb_max(CATCH_UP_MS, h->reason == HANDOVER_OPERATOR ? t->election_ms : 0);
-    if (t->led_term == 0 || t->now_ns - h->begun_ns >= limit_ms * CB_NS_PER_MS) {
+    uint64_t until_ns =
+        h->voted_ns != 0 ? h->voted_ns : h->begun_ns + (limit_ms + disk_wait_ms(to)) * CB_NS_PER_MS;
+    if (t->led_term == 0 || t->now_ns >= until_ns) {
         h->reason = HANDOVER_NONE;
         return;
     }
-    /* The choice is repeated, because a member can fail during the wait. libraft sends TimeoutNow
-     * only once, and the successor ignores it unless the whole log is on its disk. */
-    const struct health_row *to = choose(h, t);
-    if (to != NULL && to->progress.match_index >= t->last_index &&
+    /* libraft sends TimeoutNow only once, and the successor ignores it unless the whole log is on
+     * its disk. It then stores its own vote before it asks for others. An entry that is proposed
+     * meanwhile would make it lose the election, after it has deposed this leader. */
+    if (h->voted_ns == 0 && to != NULL && to->progress.match_index >= t->last_index &&
         replica_transfer(replica, to->progress.id)) {
         log_transfer(h, t, to);
-        h->reason = HANDOVER_NONE;
+        h->voted_ns = t->now_ns + disk_wait_ms(to) * CB_NS_PER_MS;
     }
 }
 

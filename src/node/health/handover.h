@@ -29,9 +29,10 @@ struct handover_disk {
 };
 
 struct handover {
-    enum handover_reason reason; /* of the transfer that waits for its successor's log */
+    enum handover_reason reason; /* of the transfer in progress */
     uint64_t target;             /* 0: the best successor */
     uint64_t begun_ns;           /* of the last attempt; 0: there was none */
+    uint64_t voted_ns;           /* by when the successor has its vote; 0: TimeoutNow is not sent */
     uint64_t reachable_ns;       /* when this member last did not lead, or could be reached */
     struct handover_disk disk;
 };

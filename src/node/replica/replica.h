@@ -362,6 +362,7 @@ struct replica_peer_status {
     uint64_t match_index; /* what the leader knows to be on its disk */
     /* As leader, for the others; else 0. */
     uint64_t silent_ms; /* since it answered entries or a heartbeat; UINT64_MAX: not in this term */
+    uint64_t write_ms;  /* how long it took to store the last entries that it acknowledged */
     uint64_t late_ms;   /* since it had what was committed a moment before; UINT64_MAX: not yet */
     bool is_fetching;   /* the state: it was too far behind for the log */
     bool is_log_full;   /* it has said that its log can take no more; of this member too */

@@ -251,7 +251,7 @@ bool replica_guard_recv(struct replica *r, struct raft_message *m)
     case RAFT_APPEND_ENTRIES_RESULT:
         replica_confirm_note(r, m->server_id, &m->append_entries_result.features);
         note_capacity(r, m->server_id, m->append_entries_result.capacity);
-        replica_follows(r, m->server_id);
+        replica_follows(r, m->server_id, &m->append_entries_result);
         return guard_append_result(r, m);
     case RAFT_REQUEST_VOTE_RESULT:
         replica_confirm_note(r, m->server_id, &m->request_vote_result.features);

@@ -55,6 +55,9 @@ struct replica_peer {
     uint64_t answered_ms; /* when it last answered entries or a heartbeat */
     uint64_t reached_ms;  /* when it last had what had been committed a moment before; 0: not yet */
     uint64_t goal;        /* an index that it is to have next */
+    uint64_t match;       /* in its last answer */
+    uint64_t awaited, awaited_ms; /* the last index when it was seen to lack entries, or 0 */
+    uint64_t write_ms[2];         /* how long the last two such indexes were awaited */
 };
 
 /* The members, and as many that are known only from other members. */
@@ -276,7 +279,7 @@ bool replica_hears(struct replica *r, uint64_t id);
 void replica_members_tick(struct replica *r);
 
 /* replica_status.c: the member answered entries or a heartbeat of this leader. */
-void replica_follows(struct replica *r, uint64_t id);
+void replica_follows(struct replica *r, uint64_t id, const struct raft_append_entries_result *m);
 
 /* replica_guard_recv.c: false means that the message was dropped and what it owned is freed. */
 CB_MUST_USE bool replica_guard_recv(struct replica *r, struct raft_message *m);

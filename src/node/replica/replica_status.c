@@ -56,10 +56,27 @@ void replica_destroy(struct replica *r)
     cb_free(r);
 }
 
+/* The leader measures this itself, because a member's own report forgets a disk that has been idle,
+ * and the oldest releases report nothing. Writes overlap, so one sample can cover only the end of
+ * a write. The sample before it then has the rest. */
+static void measure_write(struct replica *r, struct replica_peer *p, uint64_t match)
+{
+    if (match > p->match && match >= p->awaited) {
+        p->write_ms[1] = p->write_ms[0];
+        p->write_ms[0] = p->awaited != 0 ? p->answered_ms - p->awaited_ms : 0;
+        p->awaited = 0;
+    }
+    p->match = match;
+    if (p->awaited == 0 && match < raft_last_index(&r->raft)) {
+        p->awaited = raft_last_index(&r->raft);
+        p->awaited_ms = p->answered_ms;
+    }
+}
+
 /* An answer comes for each heartbeat, also while there is nothing to write: so a member that gets
  * along reaches each goal within a moment, whatever the load. One that comes back has first to
  * reach what is committed by then. */
-void replica_follows(struct replica *r, uint64_t id)
+void replica_follows(struct replica *r, uint64_t id, const struct raft_append_entries_result *m)
 {
     raft_index match;
     if (raft_state(&r->raft) != RAFT_LEADER || raft_match_index(&r->raft, id, &match) != 0) {
@@ -73,8 +90,9 @@ void replica_follows(struct replica *r, uint64_t id)
     p->answered_ms = now;
     if (comes_back) {
         p->goal = raft_commit_index(&r->raft);
-        p->reached_ms = 0;
+        p->reached_ms = p->awaited = 0;
     }
+    measure_write(r, p, m->rejected == 0 ? m->last_log_index : match);
     if (match >= p->goal) {
         p->reached_ms = now;
         p->goal = raft_commit_index(&r->raft);
@@ -91,6 +109,7 @@ static void follower_status(struct replica *r, struct replica_peer_status *out)
     out->silent_ms = has_answered ? replica_now_ms(r) - p->answered_ms : UINT64_MAX;
     bool has_reached = has_answered && p->reached_ms != 0;
     out->late_ms = has_reached ? replica_now_ms(r) - p->reached_ms : UINT64_MAX;
+    out->write_ms = cb_max(p->write_ms[0], p->write_ms[1]);
     out->is_fetching = p->is_behind;
 }
 

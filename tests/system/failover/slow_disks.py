@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """After the leader's crash, members with slow disks serve the first put within 3 s and ten syncs."""
 
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cbtest import testing
 from cbtest.cluster import Cluster
@@ -36,6 +38,27 @@ def a_leader_is_elected(options):
             fail_over(options, sync_s, slow_members)
 
 
+def leadership_is_transferred_under_load(options):
+    with make_slowable(Cluster(options, "transfer")) as c, ThreadPoolExecutor(1) as pool:
+        successor = next(n for n in c.names if n != c.leader())
+        for name in c.names:
+            slow(c, name, added_s=1)
+        done = threading.Event()
+
+        def load():
+            with c.client(timeout=60) as client:
+                while not done.is_set():
+                    client.put(b"load")
+
+        loading = pool.submit(load)
+        try:
+            time.sleep(3)  # until the leader has measured a slow write
+            c.tool("transfer-leader", successor, c.via_nodes)
+        finally:
+            done.set()
+        loading.result()
+
+
 def a_start_needs_few_syncs(options):
     """Otherwise a restart during an outage would outlast the proxies' lease."""
     sync_s = min(options.syncs)
@@ -53,4 +76,4 @@ def a_start_needs_few_syncs(options):
 if __name__ == "__main__":
     parser = testing.parser(__doc__)
     parser.add_argument("--syncs", type=float, nargs="+", default=[0.4, 1, 2.5], help="in seconds")
-    testing.main([a_leader_is_elected, a_start_needs_few_syncs], testing.parse(parser))
+    testing.main([a_leader_is_elected, leadership_is_transferred_under_load, a_start_needs_few_syncs], testing.parse(parser))

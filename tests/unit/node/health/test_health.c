@@ -129,12 +129,56 @@ static void the_healthiest_member_succeeds(void **state)
     assert_int_equal(hand_over(HANDOVER_STOP, 0), 2);
 }
 
+static bool slow_leader_hands_over(uint64_t write_ms)
+{
+    struct handover h = {0};
+    lead(3);
+    b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
+    b->progress.write_ms = c->progress.write_ms = write_ms;
+    handover_check(&h, &t, (struct handover_disk){.delay_ms = 1500});
+    return h.reason == HANDOVER_DISK;
+}
+
+static void an_idle_disk_is_not_taken_for_a_fast_one(void **state)
+{
+    (void)state;
+    assert_true(slow_leader_hands_over(5));
+    assert_false(slow_leader_hands_over(1200));
+}
+
+static bool is_paused_after(struct handover *h, uint64_t ms)
+{
+    t.now_ns += ms * CB_NS_PER_MS;
+    handover_continue(h, &t, NULL);
+    return h->reason != HANDOVER_NONE;
+}
+
+static void the_leader_waits_for_a_slow_successors_log_and_vote(void **state)
+{
+    (void)state;
+    struct handover h = {0};
+    lead(3);
+    successor = 0;
+    t.last_index = 1;
+    b->progress.write_ms = 1000;
+    assert_true(handover_begin(&h, &t, HANDOVER_OPERATOR, 2));
+    assert_true(is_paused_after(&h, 1900));
+    assert_int_equal(successor, 0);
+    b->progress.match_index = 1;
+    assert_true(is_paused_after(&h, 0));
+    assert_int_equal(successor, 2);
+    assert_true(is_paused_after(&h, 1900));
+    assert_false(is_paused_after(&h, 100));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_failure_has_its_verdict),
         cmocka_unit_test(the_quorum_is_that_of_all_voters),
         cmocka_unit_test(the_healthiest_member_succeeds),
+        cmocka_unit_test(an_idle_disk_is_not_taken_for_a_fast_one),
+        cmocka_unit_test(the_leader_waits_for_a_slow_successors_log_and_vote),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
