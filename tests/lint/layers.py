@@ -101,7 +101,7 @@ MAY_SEE = {
     "ctl/cmd/dev": TOOL + ["ctl/local"],
     "ctl/cmd/health": TOOL + ["ctl/jobs", "ctl/pki"],
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
-    "ctl/cmd/members": TOOL,
+    "ctl/cmd/members": TOOL + ["ctl/jobs"],
     "ctl/cmd/namespace": TOOL + ["ctl/jobs"],
     "ctl/cmd/policy": TOOL + ["ctl/jobs"],
     "ctl/cmd/schedule": TOOL + ["ctl/jobs"],

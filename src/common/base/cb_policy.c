@@ -37,7 +37,7 @@ bool cb_policy_pattern_is_valid(struct cb_span pattern)
     return cb_tube_name_is_valid(stem_of(pattern)) || cb_span_eq(pattern, cb_span_str("*"));
 }
 
-static int compare_patterns(struct cb_span a, struct cb_span b)
+int cb_policy_compare_patterns(struct cb_span a, struct cb_span b)
 {
     struct cb_span x = stem_of(a);
     struct cb_span y = stem_of(b);
@@ -51,8 +51,8 @@ static int compare_patterns(struct cb_span a, struct cb_span b)
 
 int cb_policy_compare(const void *a, const void *b)
 {
-    return compare_patterns(((const struct cb_policy *)a)->pattern,
-                            ((const struct cb_policy *)b)->pattern);
+    return cb_policy_compare_patterns(((const struct cb_policy *)a)->pattern,
+                                      ((const struct cb_policy *)b)->pattern);
 }
 
 bool cb_policy_covers(struct cb_span pattern, struct cb_span name)
@@ -79,7 +79,7 @@ const struct cb_policy *cb_policies_match(const struct cb_policies *set, struct 
     uint32_t high = set->n;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        if (compare_patterns(set->all[middle].pattern, tube) <= 0) {
+        if (cb_policy_compare_patterns(set->all[middle].pattern, tube) <= 0) {
             low = middle + 1;
         } else {
             high = middle;

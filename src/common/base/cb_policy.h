@@ -98,6 +98,7 @@ uint32_t cb_policy_value_level(enum cb_policy_key key, const struct cb_policy_va
 bool cb_policy_covers(struct cb_span pattern, struct cb_span name);
 /* Orders two struct cb_policy, as qsort wants it. A pattern precedes those that it covers. */
 int cb_policy_compare(const void *a, const void *b);
+int cb_policy_compare_patterns(struct cb_span a, struct cb_span b);
 
 /* Appends a policy, or nothing if it has no key. A set is its policies in order. */
 void cb_policy_encode(struct cb_buf *out, const struct cb_policy *p);

@@ -66,6 +66,9 @@ static const struct wire_field page_fields[] = {
     [3] = WIRE_FIELD(wire_history_page, complete_since_ms),
     [4] = WIRE_FIELD(wire_history_page, kept_ms),
     [5] = WIRE_FIELD(wire_history_page, applied_ms),
+    [6] = WIRE_FIELD(wire_history_page, trouble),
+    [7] = WIRE_FIELD(wire_history_page, keep_changed_ms),
+    [8] = WIRE_FIELD(wire_history_page, oldest_open_ms),
 };
 static const struct wire_table page = WIRE_TABLE(history_page, page_fields, NULL);
 /* clang-format on */
@@ -85,6 +88,19 @@ wire_record_decode(struct wire_record *m, struct wire_arena **arena, struct cb_s
 void wire_record_arena_destroy(struct wire_arena *arena)
 {
     wire_decode_arena_destroy(arena);
+}
+
+void wire_record_insert(struct wire_record *m, uint32_t at, const struct wire_step *added)
+{
+    enum { FIRST = WIRE_RECORD_FIRST_STEPS };
+    if (m->n_steps == WIRE_RECORD_STEPS_MAX) {
+        m->n_steps--;
+        m->steps_dropped++;
+        memmove(&m->steps[FIRST], &m->steps[FIRST + 1], (m->n_steps - FIRST) * sizeof(*added));
+        at -= at > FIRST;
+    }
+    memmove(&m->steps[at + 1], &m->steps[at], (m->n_steps++ - at) * sizeof(*added));
+    m->steps[at] = *added;
 }
 
 const struct wire_step *wire_record_find(const struct wire_record *m, enum cb_step kind)

@@ -13,6 +13,7 @@
 #define WIRE_RECORD_STEPS_MAX 40
 #define WIRE_RECORD_FIRST_STEPS 8 /* a job with more steps keeps these, and its latest */
 #define WIRE_HISTORY_TEXTS_MAX 4
+#define WIRE_HISTORY_TROUBLE_MAX 128
 
 struct wire_step {
     uint32_t kind; /* enum cb_step, or a value of a later release */
@@ -44,7 +45,8 @@ struct wire_history_query {
 struct wire_history_page {
     struct wire_record *records;
     uint32_t n_records, cap_records;
-    uint64_t next, complete_since_ms, kept_ms, applied_ms;
+    uint64_t next, complete_since_ms, kept_ms, applied_ms, keep_changed_ms, oldest_open_ms;
+    char trouble[WIRE_HISTORY_TROUBLE_MAX];
     struct wire_arena *arena;
 };
 
@@ -54,6 +56,8 @@ CB_MUST_USE enum wire_error
 wire_record_decode(struct wire_record *m, struct wire_arena **arena, struct cb_span bytes);
 /* NULL is none. */
 void wire_record_arena_destroy(struct wire_arena *arena);
+/* Inserts a step before that index. A full record drops the step after its first ones. */
+void wire_record_insert(struct wire_record *m, uint32_t at, const struct wire_step *added);
 /* Returns the last step of that kind, or NULL. */
 const struct wire_step *wire_record_find(const struct wire_record *m, enum cb_step kind);
 

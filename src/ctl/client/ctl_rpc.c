@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "common/base/cb_math.h"
+
 static uv_loop_t loop;
 static uv_timer_t timer;
 static struct rpc *runtime;
@@ -35,7 +37,11 @@ void ctl_rpc_open(struct ctl_rpc *c,
 {
     start_runtime();
     *c = (struct ctl_rpc){.limit = limit, .timeout_ns = timeout_ns};
-    c->client = rpc_client_create(runtime, &(struct rpc_client_config){.target = address});
+    uint64_t keepalive_ms =
+        limit == CTL_RPC_PATIENT ? cb_clamp(timeout_ns / CB_NS_PER_MS, 1000, INT32_MAX) : 0;
+    c->client = rpc_client_create(
+        runtime,
+        &(struct rpc_client_config){.target = address, .keepalive_ms = (uint32_t)keepalive_ms});
 }
 
 void ctl_rpc_close(struct ctl_rpc *c)

@@ -14,6 +14,7 @@
 enum ctl_rpc_limit {
     CTL_RPC_DEADLINE, /* the timeout limits a call's duration */
     CTL_RPC_SILENCE,  /* it limits the time without data, for replies that may be large */
+    CTL_RPC_PATIENT,  /* as the first, but a silent node is not given up before then */
 };
 
 /* Returns false to end the stream. */

@@ -1,8 +1,8 @@
-/* Reads the history of jobs from the member whose history has been complete for longest.
+/* Reads the history of jobs: asks every member, and merges their answers (ADR 36).
  *
- * Owns:     one connection, and the last page.
+ * Owns:     the connections, and the last pages.
  * Threads:  one; calls block.
- * Errors:   NULL or false, with one line in `error`. */
+ * Errors:   false, with one line in `error`, if no member's history can be read. */
 #ifndef CB_CTL_JOBS_CTL_HISTORY_H
 #define CB_CTL_JOBS_CTL_HISTORY_H
 
@@ -14,15 +14,28 @@ struct ctl_history;
 
 typedef void (*ctl_record_fn)(void *data, const struct wire_record *record);
 
-/* The first call chooses the member. `targets` must outlive the result. */
+/* The first call finds the members. `targets` must outlive the result. */
 struct ctl_history *ctl_history_open(const struct ctl_targets *targets);
 /* NULL is none. */
 void ctl_history_close(struct ctl_history *h);
 
-/* Sets a job's record, which is borrowed until the next call, or NULL. Returns false, without an
- * error, if the history cannot be read. */
-CB_MUST_USE bool
-ctl_history_find(struct ctl_history *h, uint64_t id, const struct wire_record **out);
+/* What the last answer covers. */
+struct ctl_coverage {
+    bool exists;       /* false: the cluster's release has no history, or it is a beanstalkd */
+    bool is_readable;  /* on some member */
+    bool is_recording; /* on some member that is up to date */
+    uint64_t since_ms; /* from when no step is missing; the present, unless it is recording */
+    uint64_t kept_ms;  /* the `keep` of the query's tube */
+    /* "NAME: CAUSE; ..." for the members that could not be read or record nothing. */
+    struct cb_buf problems;
+};
+
+/* The result stays at its address, and changes with each call. */
+const struct ctl_coverage *ctl_history_coverage(const struct ctl_history *h);
+
+/* Returns a job's record, which is borrowed until the next call, or NULL. If there is none and the
+ * caller `insists`, it waits for members that are slow to reply too. */
+const struct wire_record *ctl_history_find(struct ctl_history *h, uint64_t id, bool insists);
 
 struct ctl_history_listing {
     struct wire_history_query query;
@@ -37,8 +50,6 @@ CB_MUST_USE bool ctl_history_list(struct ctl_history *h,
                                   ctl_record_fn visit,
                                   void *data,
                                   struct cb_buf *error);
-/* Returns the last page that was read, for what it says about the history. */
-const struct wire_history_page *ctl_history_page(const struct ctl_history *h);
 /* Gives each job its last error text, which is borrowed until the next call. Jobs stay without one
  * if no member answers. */
 void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, size_t n);
@@ -52,5 +63,20 @@ CB_MUST_USE bool ctl_history_find_runs(struct ctl_history *h,
                                        const char *schedule,
                                        bool *is_run,
                                        struct cb_buf *error);
+
+/* The state of each member's history. */
+struct ctl_history_survey {
+    struct ctl_history_state {
+        char name[CB_ADDRESS_MAX];
+        char trouble[WIRE_HISTORY_TROUBLE_MAX + 1]; /* why it records nothing, or is unreadable */
+    } members[CB_CLUSTER_NODES_MAX];
+    unsigned n;
+    /* The one of several members that alone has the oldest records; empty: there is none. */
+    char sole_holder[CB_ADDRESS_MAX];
+    char sole_period[64]; /* "from TIME to TIME" */
+};
+
+/* Leaves out the members that do not reply, or whose release has no history. */
+void ctl_history_survey(const struct ctl_targets *targets, struct ctl_history_survey *out);
 
 #endif

@@ -97,13 +97,13 @@ static void print_step(struct cb_buf *out, const struct wire_step *s)
 {
     ctl_record_print_time(out, s->at_ms);
     cb_buf_printf(out, ".%03" PRIu64 "  %s", s->at_ms % 1000, ctl_record_step_text(s));
+    struct cb_span client = s->host.len > 0 ? s->host : s->worker;
     if (s->kind == CB_STEP_RESERVED || s->kind == CB_STEP_ERROR) {
         cb_buf_printf(out, ", attempt %" PRIu32 ", on ", s->attempt);
-        ctl_text_escape(out,
-                        s->host.len > 0     ? s->host
-                        : s->worker.len > 0 ? s->worker
-                                            : cb_span_str("an unknown host"),
-                        SIZE_MAX);
+        ctl_text_escape(out, client.len > 0 ? client : cb_span_str("an unknown host"), SIZE_MAX);
+    } else if (s->kind == CB_STEP_DELETED_BY_OTHER && client.len > 0) {
+        cb_buf_append_str(out, ", on ");
+        ctl_text_escape(out, client, SIZE_MAX);
     } else if (s->text.len > 0) {
         cb_buf_append_str(out, s->kind == CB_STEP_PUT ? " by the schedule " : " to ");
         ctl_text_escape(out, s->text, SIZE_MAX);
@@ -126,7 +126,43 @@ void ctl_record_print_steps(struct cb_buf *out, const struct wire_record *r)
     }
 }
 
+void ctl_record_print_coverage(struct cb_buf *out, const struct ctl_coverage *c)
+{
+    cb_buf_append_str(out, c->is_recording  ? "is complete since "
+                           : c->is_readable ? "records nothing now"
+                                            : "cannot be read");
+    if (c->is_recording && c->since_ms == 0) {
+        cb_buf_append_str(out, "the cluster's start");
+    } else if (c->is_recording) {
+        ctl_record_print_time(out, c->since_ms + 999);
+    }
+    if (cb_buf_len(&c->problems) > 0) {
+        cb_buf_printf(out, " (%.*s)", CTL_TEXT(cb_buf_span(&c->problems)));
+    }
+}
+
+void ctl_record_explain_absence(struct cb_buf *error, uint64_t id, const struct ctl_coverage *c)
+{
+    if (c->is_readable) {
+        cb_buf_append_str(error,
+                          "; the history of tubes with 'keep' does not have it either, and ");
+        ctl_record_print_coverage(error, c);
+    } else if (c->exists) {
+        cb_buf_clear(error);
+        cb_buf_printf(error,
+                      "job %" PRIu64 " is not in the queue, and the history cannot be read (%.*s)",
+                      id, CTL_TEXT(cb_buf_span(&c->problems)));
+    }
+}
+
 /* ---- JSON ---- */
+
+void ctl_record_json_coverage(json_t *object, const struct ctl_coverage *c)
+{
+    ctl_json_set_number(object, "complete_since_ms", c->since_ms);
+    ctl_json_set(object, "history_recording", json_boolean(c->is_recording));
+    ctl_json_set(object, "history_problems", ctl_json_any_text(cb_buf_span(&c->problems)));
+}
 
 static json_t *step_json(const struct wire_step *s)
 {
@@ -141,7 +177,8 @@ static json_t *step_json(const struct wire_step *s)
                                               : "tube",
                      ctl_json_any_text(s->text));
     }
-    if (s->kind == CB_STEP_RESERVED || s->kind == CB_STEP_ERROR) {
+    if (s->kind == CB_STEP_RESERVED || s->kind == CB_STEP_ERROR ||
+        s->kind == CB_STEP_DELETED_BY_OTHER) {
         ctl_json_set(object, "worker", ctl_json_any_text(s->worker));
         ctl_json_set(object, "host", ctl_json_any_text(s->host));
     }

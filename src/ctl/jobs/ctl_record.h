@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "common/wire/wire_history.h"
+#include "ctl/jobs/ctl_history.h"
 
 #define CTL_RECORD_ERROR_WIDTH 60 /* in a list */
 
@@ -32,5 +32,11 @@ void ctl_record_print_steps(struct cb_buf *out, const struct wire_record *r);
 void ctl_record_json_steps(json_t *object, const struct wire_record *r);
 /* Returns a finished job with at most `body_bytes` of its body. */
 json_t *ctl_record_json(const struct wire_record *r, size_t body_bytes);
+
+/* Appends what follows "the history": since when it is complete, and which members are missing. */
+void ctl_record_print_coverage(struct cb_buf *out, const struct ctl_coverage *c);
+void ctl_record_json_coverage(json_t *object, const struct ctl_coverage *c);
+/* `error` says that there is no such job. Adds what the history knows, or corrects it. */
+void ctl_record_explain_absence(struct cb_buf *error, uint64_t id, const struct ctl_coverage *c);
 
 #endif

@@ -60,12 +60,23 @@ static bool take_back(const struct place *p, const char *name)
     return has(p->work, name) || move(p, name, p->dir, p->work);
 }
 
+/* A node deletes the history of another cluster, so it belongs with the old data. It can be a mount
+ * point, and must not keep the jobs from being recovered. */
+static bool move_history(const char *from, const char *to)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    (void)move(&(struct place){.error = &ignored}, "history", from, to);
+    cb_buf_fini(&ignored);
+    return true;
+}
+
 /* Can itself be interrupted and repeated. */
 static bool roll_back(const struct place *p)
 {
     if (has(p->dir, DATADIR_UNFINISHED) &&
         !(take_back(p, "raft") && take_back(p, "state") && move(p, "state", p->marker, p->dir) &&
-          move(p, "raft", p->marker, p->dir) && remove_marker(p))) {
+          move(p, "raft", p->marker, p->dir) && move_history(p->marker, p->dir) &&
+          remove_marker(p))) {
         return false;
     }
     return nftw(p->work, remove_one, 4, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT ||
@@ -131,7 +142,8 @@ bool place_commit(const struct place *p, const char *attic)
 {
     /* The marker comes first, so that no node can create a state after the check. */
     bool ok = archive_sync_dir(p->work, p->error) && make_dir(p, p->marker) &&
-              (attic == NULL ? place_check_empty(p) : take_old_data(p)) &&
+              (attic == NULL ? place_check_empty(p)
+                             : take_old_data(p) && move_history(p->dir, p->marker)) &&
               move(p, "state", p->work, p->dir) && move(p, "raft", p->work, p->dir);
     return ok && (attic == NULL ? remove_marker(p) : rename_marker(p, attic));
 }

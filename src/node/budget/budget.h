@@ -135,9 +135,16 @@ bool budget_wants_compaction(const struct budget_disk *disk);
 bool budget_compaction_helps(const struct budget_disk *disk);
 /* Returns the free space on the file system that compaction needs. */
 uint64_t budget_compaction_space(const struct budget_disk *disk);
-/* Returns the most that a history of `file_bytes` may take. It leaves space for puts, and for a
- * second copy of the database. */
-uint64_t budget_history(const struct budget_disk *disk, uint64_t file_bytes);
+
+struct budget_history {
+    uint64_t bytes_max; /* it leaves space for puts, and for a second copy of the database */
+    bool is_low;        /* puts are about to be refused, so it must not grow */
+    bool must_yield;    /* only its bytes keep a put, a compaction or a transfer from succeeding */
+};
+
+/* Returns the limits for a history of `file_bytes`. */
+struct budget_history
+budget_history(const struct budget_disk *disk, uint64_t file_bytes, bool is_fetching);
 /* Returns the free space on the file system at which a compaction that starts now is cancelled. */
 uint64_t budget_compaction_floor(const struct budget_disk *disk);
 

@@ -23,6 +23,8 @@
 #define WASTE_MIN_WHEN_LOW (4 * CB_MIB)
 /* Most space that compaction leaves to the log and to commits while it runs. */
 #define COMPACTION_MARGIN (64 * CB_MIB)
+/* What clients can write while the history notices that it must yield. */
+#define HISTORY_MARGIN (32 * CB_MIB)
 
 uint64_t budget_queue_disk(struct budget_queue queue)
 {
@@ -113,12 +115,35 @@ uint64_t budget_compaction_space(const struct budget_disk *disk)
     return disk->db_live + disk->db_live / 8 + cb_min(disk->db_live, COMPACTION_MARGIN);
 }
 
-uint64_t budget_history(const struct budget_disk *disk, uint64_t file_bytes)
+/* Returns true if `free` is below `needed` and a margin, and the file makes the difference. A small
+ * file gets a small margin, because little is lost if it yields too late. */
+static bool is_in_the_way(uint64_t file_bytes, uint64_t free, uint64_t needed, uint64_t margin)
 {
-    /* The history reacts once a second, so it leaves a second reserve until then. */
+    return file_bytes > 0 && free < needed + cb_min(margin, 4 * file_bytes) &&
+           free + file_bytes >= needed;
+}
+
+struct budget_history
+budget_history(const struct budget_disk *disk, uint64_t file_bytes, bool is_fetching)
+{
+    uint64_t fs_free = cb_min(disk->fs_free, INT64_MAX);
+    /* The address space can limit puts too, but the history takes none of it. */
+    struct budget_disk mapped = *disk;
+    mapped.map_free = BUDGET_UNLIMITED;
+    uint64_t free = budget_free(&mapped);
+    uint64_t margin = cb_min(disk->reserve / 2, HISTORY_MARGIN);
+    /* Trimming takes time, so it leaves a second reserve. */
     uint64_t others =
         2 * disk->reserve + LOG_SLACK + budget_compaction_space(disk) + disk->uncommitted;
-    return cb_excess(cb_min(disk->fs_free, INT64_MAX) + file_bytes, others);
+    return (struct budget_history){
+        .bytes_max = cb_excess(fs_free + file_bytes, others),
+        /* The space of a file that has yielded must not make room for a new one. */
+        .is_low = free < disk->reserve + margin + (file_bytes == 0 ? HISTORY_MARGIN / 2 : 0),
+        .must_yield = is_in_the_way(file_bytes, free, disk->reserve, margin) ||
+                      (budget_wants_compaction(disk) &&
+                       is_in_the_way(file_bytes, fs_free, budget_compaction_space(disk), 0)) ||
+                      (is_fetching && is_in_the_way(file_bytes, fs_free, 0, HISTORY_MARGIN)),
+    };
 }
 
 uint64_t budget_compaction_floor(const struct budget_disk *disk)

@@ -18,6 +18,7 @@
 #include "node/jsm/jsm_event.h"
 #include "node/proposer/proposer.h"
 #include "node/replica/replica.h"
+#include "node/scheduler/wall_clocks.h"
 #include "node/store/store.h"
 
 struct core;
@@ -236,6 +237,8 @@ uint64_t core_memory_in_use(const struct core *c);
 /* On a leader: appends why puts are refused or held back, or nothing if they are accepted. */
 void core_describe_problem(const struct core *c, struct cb_buf *out);
 
+/* Returns the time of day by a majority of the voters. */
+struct wall_time core_wall_time(struct core *c);
 /* Returns true on a leader with schedules while no majority of the wall clocks agrees. */
 bool core_schedules_lack_time(struct core *c);
 

@@ -14,7 +14,6 @@
 #include "common/sys/cb_recovery.h"
 #include "node/core/core.h"
 #include "node/entry/entry_decoder.h"
-#include "node/scheduler/wall_clocks.h"
 
 /* The longest sentence for the operator. */
 #define CORE_SENTENCE_MAX (1024 + CB_RECOVERY_MAX)

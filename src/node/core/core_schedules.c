@@ -13,7 +13,7 @@ void core_schedules_heard(struct core *c, uint64_t id, uint64_t wall_ns, uint64_
     }
 }
 
-static struct wall_time read_clocks(struct core *c)
+struct wall_time core_wall_time(struct core *c)
 {
     uint64_t voters[CB_CLUSTER_NODES_MAX] = {0};
     size_t n = 0;
@@ -28,7 +28,7 @@ static struct wall_time read_clocks(struct core *c)
 
 bool core_schedules_lack_time(struct core *c)
 {
-    return c->schedules.scheduler != NULL && !wall_time_is_agreed(read_clocks(c));
+    return c->schedules.scheduler != NULL && !wall_time_is_agreed(core_wall_time(c));
 }
 
 void core_schedules_stop(struct core *c)
@@ -65,7 +65,7 @@ void core_schedules_turn(struct core *c)
         s->scheduler = scheduler_create(cluster.now_ns);
     }
     struct scheduler_batch batch =
-        scheduler_plan(s->scheduler, c->machine, read_clocks(c), cluster.now_ns);
+        scheduler_plan(s->scheduler, c->machine, core_wall_time(c), cluster.now_ns);
     struct cb_buf why = CB_BUF_NULL;
     s->is_in_flight = batch.n > 0 && proposer_call(c->proposer, batch.commands, batch.n, on_applied,
                                                    s, &why) == PROPOSER_CALL_TAKEN;

@@ -10,19 +10,21 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
+#include "node/history/history_collector.h"
 
 #define TICK_MS 200
 /* Events wait this long, so that most jobs end within one batch and are written only once. */
 #define UPKEEP_MS 1000
-/* A task that takes longer has hung, and calls must not wait for it. */
+/* A task that makes no progress for this long has hung. Calls and a stop must not wait for it. */
 #define HUNG_MS 3000
-#define CLOSE_MS 1000
 #define CALLS_MAX 16
-/* One batch fills while the thread has the other, and a buffer can be twice its contents. */
+/* One batch fills while the thread has the other. The larger one holds 100,000 steps. */
 #define BATCH_MIN (256 * CB_KIB)
-#define BATCH_MAX (4 * CB_MIB)
+#define BATCH_MAX (16 * CB_MIB)
 #define BATCHES_IN_ROOM 8
 #define NICENESS 10
+/* Two clocks that differ by more leave open which one is right. */
+#define CLOCKS_AGREE_NS CB_NS_PER_S
 
 struct call {
     struct cb_list link;
@@ -32,22 +34,13 @@ struct call {
 
 struct history {
     struct history_config config;
-    uv_loop_t *loop;
     uv_timer_t tick;
     uv_async_t done;
-    bool is_needed; /* false while there is no file, and nothing to write to one */
     bool is_stopped;
 
     /* The next task. */
-    struct cb_buf batch;
-    size_t batch_max, complete_len; /* up to its last mark */
-    struct history_mark from, last;
-    bool has_events;
-    bool is_cut; /* events are missing after the batch, so it takes no more */
+    struct history_collector collector;
     uint64_t policies_version;
-    bool has_new_policies;
-    uint64_t bodies_below_id; /* the put of an older job may not be recorded */
-    uint64_t last_end_us;
     uint64_t upkeep_ms;
     struct cb_list calls;
     unsigned n_calls;
@@ -58,13 +51,14 @@ struct history {
     atomic_bool is_running;
     bool is_busy; /* until the loop has taken the results */
     bool is_last_task;
-    uint64_t started_ms;
+    unsigned progress;
+    uint64_t progress_ms;
     struct history_store *store;
     struct history_task task;
     struct call *call;
 
     struct history_counters counters; /* as of the last task */
-    uint64_t dropped, task_memory_bytes;
+    uint64_t task_memory_bytes;
 };
 
 /* ---- the thread ---- */
@@ -87,33 +81,44 @@ static void run(void *arg)
 
 /* ---- tasks ---- */
 
-static struct history_mark mark_of(const struct jsm *m)
+static uint64_t now_ms(void)
 {
-    return (struct history_mark){jsm_index(m), jsm_log_digest(m), jsm_stamp_ns(m)};
+    return uv_hrtime() / CB_NS_PER_MS; /* the loop does not run during a stop */
 }
 
-static void take_batch(struct history *h, const struct jsm *m)
+static bool has_hung(struct history *h)
 {
+    unsigned progress = atomic_load(&h->task.progress);
+    h->progress_ms = progress != h->progress ? now_ms() : h->progress_ms;
+    h->progress = progress;
+    return h->is_busy && now_ms() - h->progress_ms >= HUNG_MS;
+}
+
+static struct budget_history budget_of(const struct history *h)
+{
+    const struct budget_disk disk = core_disk(h->config.core);
+    return budget_history(&disk, h->counters.file_bytes, core_machine_is_summary(h->config.core));
+}
+
+static enum history_mode mode_of(const struct history *h, struct budget_history budget)
+{
+    return budget.must_yield                          ? HISTORY_YIELD
+           : *h->config.bytes_max < HISTORY_BYTES_MIN ? HISTORY_OFF
+           : budget.is_low                            ? HISTORY_LOW_DISK
+                                                      : HISTORY_ON;
+}
+
+static void read_clocks(struct history *h)
+{
+    const struct prop_clock_word cluster = proposer_clock_tell(core_proposer(h->config.core));
+    const struct wall_time wall = core_wall_time(h->config.core);
     struct history_task *t = &h->task;
-    t->from = h->from;
-    t->batch = cb_buf_take(&h->batch);
-    t->batch.end -= cb_buf_len(&t->batch) - h->complete_len;
-    if (!h->is_cut) {
-        /* Entries get no marks while there is nothing to record, which must not look like a gap. */
-        history_batch_add_mark(&t->batch, h->last);
-    }
-    h->from = h->last;
-    h->complete_len = 0;
-    t->has_policies = h->has_new_policies && m != NULL;
-    if (t->has_policies) {
-        struct cb_span bytes = cb_buf_span(&jsm_read_policies(m)->bytes);
-        cb_buf_append(&t->policies, bytes.ptr, bytes.len);
-        h->has_new_policies = false;
-    }
-    if (h->is_cut && m != NULL) {
-        h->bodies_below_id = jsm_read_next_id(m);
-    }
-    h->is_cut = h->has_events = false;
+    uint64_t cluster_ns = cb_max(cluster.now_ns, h->collector.last.stamp_ns);
+    bool is_agreed = wall.earliest_ns != 0 && wall.latest_ns - wall.earliest_ns <= CLOCKS_AGREE_NS;
+    uint64_t wall_ns = is_agreed ? wall.latest_ns : cb_clock_wall_ns(h->config.clock);
+    t->now_ms = cluster_ns / CB_NS_PER_MS;
+    t->to_wall_ms = (int64_t)(wall_ns - cluster_ns) / (int64_t)CB_NS_PER_MS;
+    t->is_wall_agreed = is_agreed && cluster.knows;
 }
 
 static void keep_ended_ids(struct history_task *t, const struct jsm *m)
@@ -128,7 +133,7 @@ static void keep_ended_ids(struct history_task *t, const struct jsm *m)
     t->n_ids = n;
 }
 
-static void take_call(struct history *h, const struct jsm *m, uint64_t to_wall_ms)
+static void take_call(struct history *h, const struct jsm *m)
 {
     struct cb_list *first = cb_list_first(&h->calls);
     h->call = first != NULL ? CB_CONTAINER(first, struct call, link) : NULL;
@@ -139,7 +144,6 @@ static void take_call(struct history *h, const struct jsm *m, uint64_t to_wall_m
     struct history_question *q = &h->call->question;
     cb_list_remove(first);
     h->n_calls--;
-    q->to_wall_ms = to_wall_ms;
     for (uint32_t i = 0; i < q->query.n_ids; i++) {
         struct jsm_job_view job;
         q->exists[i] = jsm_read_job(m, q->query.ids[i], &job);
@@ -161,21 +165,21 @@ static void start_task(struct history *h)
     if (m == NULL) {
         fail_calls(h, "it is receiving the state");
     }
-    const struct budget_disk disk = core_disk(core);
-    uint64_t cluster_ns = cb_max(proposer_clock_tell(core_proposer(core)).now_ns, h->last.stamp_ns);
-    uint64_t wall_ns = cb_clock_wall_ns(h->config.clock);
-    h->started_ms = uv_now(h->loop);
-    h->batch_max = cb_clamp(core_memory_free(core) / BATCHES_IN_ROOM, BATCH_MIN, BATCH_MAX);
+    const struct budget_history budget = budget_of(h);
+    h->progress_ms = now_ms();
+    h->collector.batch_max =
+        cb_clamp(core_memory_free(core) / BATCHES_IN_ROOM, BATCH_MIN, BATCH_MAX);
     t->cluster = *h->config.cluster;
-    t->now_ms = cluster_ns / CB_NS_PER_MS;
-    t->bytes_max = cb_min(*h->config.bytes_max, budget_history(&disk, h->counters.file_bytes));
-    t->does_upkeep = m != NULL && (t->is_behind || h->started_ms >= h->upkeep_ms);
+    t->mode = mode_of(h, budget);
+    t->bytes_max = cb_min(*h->config.bytes_max, budget.bytes_max);
+    t->does_upkeep = m != NULL && (t->is_behind || now_ms() >= h->upkeep_ms);
     if (t->does_upkeep) {
-        h->upkeep_ms = h->started_ms + UPKEEP_MS;
+        h->upkeep_ms = now_ms() + UPKEEP_MS;
         keep_ended_ids(t, m);
     }
-    take_batch(h, m);
-    take_call(h, m, (uint64_t)((int64_t)(wall_ns - cluster_ns) / (int64_t)CB_NS_PER_MS));
+    read_clocks(h);
+    history_collector_fill(&h->collector, t);
+    take_call(h, m);
     h->task_memory_bytes += t->batch.cap;
     h->is_busy = true;
     atomic_store(&h->is_running, true);
@@ -215,10 +219,10 @@ static void finish_task(struct history *h)
 {
     struct history_task *t = &h->task;
     struct call *c = h->call;
-    if (c != NULL && c->rpc != NULL && c->question.is_answered) {
+    if (c != NULL && c->rpc != NULL && c->question.failure[0] == '\0') {
         rpc_call_reply(c->rpc, &c->question.page);
     } else if (c != NULL) {
-        fail_call(c, "its history is starting");
+        fail_call(c, c->question.failure);
     }
     if (c != NULL) {
         destroy_call(c);
@@ -226,15 +230,13 @@ static void finish_task(struct history *h)
     h->call = NULL;
     h->counters = t->counters;
     h->task_memory_bytes = t->memory_bytes;
-    h->is_needed = t->is_needed || h->has_new_policies || h->is_cut || h->has_events;
     h->is_busy = false;
-    cb_buf_fini(&t->batch);
-    cb_buf_fini(&t->policies);
+    history_collector_finish(&h->collector, t);
 }
 
 static bool is_urgent(const struct history *h)
 {
-    return h->n_calls > 0 || h->is_cut || cb_buf_len(&h->batch) > h->batch_max / 2;
+    return h->n_calls > 0 || history_collector_is_urgent(&h->collector);
 }
 
 static void on_done(uv_async_t *async)
@@ -251,59 +253,35 @@ static void on_done(uv_async_t *async)
 static void on_tick(uv_timer_t *timer)
 {
     struct history *h = timer->data;
-    uint64_t now_ms = uv_now(h->loop);
-    if (h->is_busy && now_ms - h->started_ms >= HUNG_MS) {
+    if (has_hung(h)) {
         fail_calls(h, "its history does not respond");
-    } else if (h->n_calls > 0 || (h->is_needed && now_ms >= h->upkeep_ms)) {
+    } else if (is_urgent(h) || (h->collector.is_needed && now_ms() >= h->upkeep_ms) ||
+               mode_of(h, budget_of(h)) != h->task.mode) {
         start_task(h);
     }
 }
 
 /* ---- from the state machine ---- */
 
+static struct history_state state_of(struct history *h, const struct jsm *m, bool is_new)
+{
+    bool has_policies = is_new || jsm_read_policies_version(m) != h->policies_version;
+    h->policies_version = jsm_read_policies_version(m);
+    return (struct history_state){.mark = {jsm_index(m), jsm_log_digest(m), jsm_stamp_ns(m)},
+                                  .next_id = jsm_read_next_id(m),
+                                  .policies = has_policies ? jsm_read_policies(m) : NULL};
+}
+
 static void on_event(void *data, const struct jsm_event *event)
 {
-    struct history *h = data;
-    bool starts_record =
-        event->kept_in.len > 0 || (event->step == CB_STEP_ERROR && event->tube.len > 0);
-    if (!h->is_needed && !starts_record) {
-        return;
-    }
-    h->is_needed = h->has_events = true;
-    if (h->is_cut || cb_buf_len(&h->batch) >= h->batch_max) {
-        h->is_cut = true;
-        h->dropped++;
-        return;
-    }
-    uint64_t at_us = event->now_ns / 1000;
-    if (cb_step_is_last(event->step)) {
-        at_us = h->last_end_us = cb_max(at_us, h->last_end_us + 1);
-    }
-    bool may_be_first = event->step == CB_STEP_PUT || event->step == CB_STEP_RESTORED ||
-                        event->step == CB_STEP_DEAD_LETTERED || event->step == CB_STEP_REDRIVEN ||
-                        event->id < h->bodies_below_id;
-    history_batch_add_event(&h->batch, event, at_us,
-                            may_be_first || event->step == CB_STEP_UPDATED);
+    history_collector_event(&((struct history *)data)->collector, event);
 }
 
 static void on_applied(void *data, const struct replica_entry *entry, const struct jsm *m)
 {
     struct history *h = data;
-    bool is_replaced = entry == NULL;
-    h->last = mark_of(m);
-    if (is_replaced || jsm_read_policies_version(m) != h->policies_version) {
-        h->policies_version = jsm_read_policies_version(m);
-        h->bodies_below_id = jsm_read_next_id(m);
-        h->is_needed = h->has_new_policies = true;
-    }
-    if (!h->is_needed) {
-        return;
-    }
-    h->is_cut |= is_replaced || cb_buf_len(&h->batch) >= h->batch_max + BATCH_MIN;
-    if (!h->is_cut) {
-        history_batch_add_mark(&h->batch, h->last);
-        h->complete_len = cb_buf_len(&h->batch);
-    }
+    const struct history_state state = state_of(h, m, entry == NULL);
+    history_collector_applied(&h->collector, &state, entry == NULL);
     if (is_urgent(h)) {
         start_task(h);
     }
@@ -345,16 +323,12 @@ static void on_call(void *ctx, struct rpc_call *rpc, struct cb_span request)
 struct history *
 history_create(uv_loop_t *loop, struct rpc_server *server, const struct history_config *config)
 {
-    const struct jsm *m = core_machine(config->core);
     struct history *h = cb_calloc(1, sizeof(*h));
     h->config = *config;
-    h->loop = loop;
     h->store = history_store_create(config->data_dir);
-    h->is_needed = h->has_new_policies = true; /* the first task looks for a file */
-    h->batch_max = BATCH_MAX;
-    h->from = h->last = mark_of(m);
-    h->policies_version = jsm_read_policies_version(m);
-    h->bodies_below_id = jsm_read_next_id(m);
+    const struct history_state state = state_of(h, core_machine(config->core), true);
+    h->collector.batch_max = BATCH_MAX;
+    history_collector_start(&h->collector, &state);
     cb_list_init(&h->calls);
     CB_ASSERT(uv_sem_init(&h->wake, 0) == 0 && uv_async_init(loop, &h->done, on_done) == 0);
     CB_ASSERT(uv_timer_init(loop, &h->tick) == 0);
@@ -380,9 +354,9 @@ void history_stop(struct history *h)
     fail_calls(h, "the node is stopping");
 }
 
-static bool wait_for_task(struct history *h, uint64_t until_ns)
+static bool wait_for_task(struct history *h)
 {
-    while (atomic_load(&h->is_running) && uv_hrtime() < until_ns) {
+    while (atomic_load(&h->is_running) && !has_hung(h)) {
         uv_sleep(1);
     }
     if (h->is_busy && !atomic_load(&h->is_running)) {
@@ -393,22 +367,21 @@ static bool wait_for_task(struct history *h, uint64_t until_ns)
 
 void history_close(struct history *h)
 {
-    uint64_t until_ns = uv_hrtime() + CLOSE_MS * CB_NS_PER_MS;
-    if (wait_for_task(h, until_ns) && h->is_needed) {
+    if (wait_for_task(h) && h->collector.is_needed) {
         h->is_last_task = true;
         start_task(h);
-        (void)wait_for_task(h, until_ns); /* the next start notices what is missing */
+        (void)wait_for_task(h); /* the next start notices what is missing */
     }
 }
 
 struct history_counters history_counters(const struct history *h)
 {
     struct history_counters counters = h->counters;
-    counters.dropped += h->dropped;
+    counters.dropped += h->collector.dropped;
     return counters;
 }
 
 uint64_t history_memory_bytes(const struct history *h)
 {
-    return h->batch.cap + h->task_memory_bytes;
+    return h->collector.batch.cap + h->task_memory_bytes;
 }

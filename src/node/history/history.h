@@ -28,7 +28,7 @@ struct history *
 history_create(uv_loop_t *loop, struct rpc_server *server, const struct history_config *config);
 /* Before the server is closed: refuses what waits, and whatever still comes. */
 void history_stop(struct history *h);
-/* Stores the last events and closes the file, unless that takes more than a moment. */
+/* Stores the last events and closes the file, unless its disk hangs. */
 void history_close(struct history *h);
 
 struct history_counters history_counters(const struct history *h);

@@ -47,18 +47,18 @@ void history_batch_add_event(struct cb_buf *batch,
     cb_buf_commit(batch, size);
 }
 
-void history_batch_add_mark(struct cb_buf *batch, struct history_mark mark)
+void history_batch_add_mark(struct cb_buf *batch, struct history_mark mark, bool follows_loss)
 {
-    const struct history_item item = {.mark = mark};
+    const struct history_item item = {.mark = mark, .follows_loss = follows_loss};
     cb_buf_append(batch, &item, sizeof(item));
 }
 
-const struct history_item *history_batch_next(struct cb_span *rest)
+struct history_item *history_batch_next(struct cb_span *rest)
 {
     if (rest->len == 0) {
         return NULL;
     }
-    const struct history_item *item = (const void *)rest->ptr;
+    struct history_item *item = (void *)(uintptr_t)rest->ptr;
     size_t size = size_of(item);
     *rest = cb_span(rest->ptr + size, rest->len - size);
     return item;

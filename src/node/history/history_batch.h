@@ -29,7 +29,10 @@ struct history_item {
     uint16_t step; /* CB_STEP_NONE: it is a mark */
     uint16_t lens[HISTORY_TEXT_END];
     union {
-        struct history_mark mark;
+        struct {
+            struct history_mark mark;
+            bool follows_loss; /* events are missing since the previous mark */
+        };
         struct {
             uint64_t id;
             uint64_t at_us; /* unique for a job's last step */
@@ -44,9 +47,9 @@ void history_batch_add_event(struct cb_buf *batch,
                              const struct jsm_event *e,
                              uint64_t at_us,
                              bool with_body);
-void history_batch_add_mark(struct cb_buf *batch, struct history_mark mark);
+void history_batch_add_mark(struct cb_buf *batch, struct history_mark mark, bool follows_loss);
 /* Takes the first item off `rest`. Returns NULL at the end. */
-const struct history_item *history_batch_next(struct cb_span *rest);
+struct history_item *history_batch_next(struct cb_span *rest);
 struct cb_span history_item_text(const struct history_item *item, enum history_text which);
 
 /* Returns the number under which a namespace's records are counted; 0 for an empty name. */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/base/cb_bytes.h"
@@ -14,7 +15,7 @@
 
 #define FILE_NAME "jobs.db"
 #define LOG_NAME FILE_NAME "-wal"
-/* A file of another version is deleted, so a later release must migrate this one. */
+/* A file of a later version is left alone. 0.5.0 would delete it, so additions keep this number. */
 #define VERSION 1
 /* About what a record takes in its table and indexes, besides its own bytes. */
 #define ROW_BYTES 80
@@ -58,6 +59,18 @@ static const char tables[] =
     "PRAGMA user_version = " NUMBER_TEXT(VERSION) ";"
                                                   "COMMIT;";
 
+#define HISTORY_HAS_NAMESPACE "instr(kept_in, x'2f') > 0"
+#define HISTORY_NAMESPACE "substr(kept_in, 1, instr(kept_in, x'2f') - 1)"
+
+/* A file of 0.5.0 lacks these. The index goes by the name, because a record can be older than its
+ * namespace. */
+static const char additions[] =
+    "CREATE TABLE IF NOT EXISTS keeps (pattern BLOB, keep_us INT, on_since_us INT, removed_us INT, "
+    "complete_us INT, changed_us INT);"
+    "CREATE TABLE IF NOT EXISTS clock (from_ms INTEGER PRIMARY KEY, to_wall_ms INT);"
+    "CREATE INDEX IF NOT EXISTS done_namespaces ON done (" HISTORY_NAMESPACE
+    ") WHERE " HISTORY_HAS_NAMESPACE;
+
 static const char *const texts[SQL_END] = {
 #define SQL(name, text) text,
 #include "node/history/history_sql.def"
@@ -87,21 +100,31 @@ void history_db_init(struct history_db *db, const char *data_dir)
 bool history_db_exists(const struct history_db *db)
 {
     const struct path path = path_of(db, FILE_NAME);
-    return access(path.text, F_OK) == 0;
+    return access(path.text, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
 }
 
-void history_db_fail(struct history_db *db, const char *why)
+static void fail(struct history_db *db, const char *why)
 {
     if (db->error[0] == '\0') {
         (void)snprintf(db->error, sizeof(db->error), "%s", why);
     }
 }
 
+void history_db_reject(struct history_db *db, const char *why)
+{
+    db->is_useless |= db->error[0] == '\0';
+    fail(db, why);
+}
+
 /* SQLite's own message can quote a corrupt file, which must not reach the log. */
 static bool check(struct history_db *db, int result)
 {
-    if (result != SQLITE_OK && result != SQLITE_ROW && result != SQLITE_DONE) {
-        history_db_fail(db, sqlite3_errstr(result));
+    /* Our statements get the last three only from a corrupt schema, index or length. */
+    if (result == SQLITE_CORRUPT || result == SQLITE_NOTADB || result == SQLITE_ERROR ||
+        result == SQLITE_CONSTRAINT || result == SQLITE_TOOBIG) {
+        history_db_reject(db, sqlite3_errstr(result));
+    } else if (result != SQLITE_OK && result != SQLITE_ROW && result != SQLITE_DONE) {
+        fail(db, sqlite3_errstr(result));
     }
     return db->error[0] == '\0';
 }
@@ -120,10 +143,11 @@ static void prepare_tables(struct history_db *db)
         !check(db, sqlite3_exec(db->sqlite, "PRAGMA user_version", take_number, &version, NULL))) {
         return;
     }
-    if (version == 0) {
-        (void)check(db, sqlite3_exec(db->sqlite, tables, NULL, NULL, NULL));
-    } else if (version != VERSION) {
-        history_db_fail(db, "another release has written it");
+    if (version != 0 && version != VERSION) {
+        fail(db, "a later release has written it");
+    } else if (version == VERSION ||
+               check(db, sqlite3_exec(db->sqlite, tables, NULL, NULL, NULL))) {
+        (void)check(db, sqlite3_exec(db->sqlite, additions, NULL, NULL, NULL));
     }
 }
 
@@ -132,7 +156,7 @@ void history_db_open(struct history_db *db)
     const struct path path = path_of(db, FILE_NAME);
     struct stat st;
     if (mkdir(db->dir, 0700) != 0 && errno != EEXIST) {
-        history_db_fail(db, strerror(errno));
+        fail(db, strerror(errno));
         return;
     }
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
@@ -156,10 +180,12 @@ void history_db_close(struct history_db *db)
     db->sqlite = NULL;
     db->current = NULL;
     db->arena = NULL;
+    db->error[0] = '\0';
+    db->is_useless = false;
     memset(db->charges, 0, sizeof(db->charges));
 }
 
-void history_db_delete(struct history_db *db)
+bool history_db_delete(struct history_db *db)
 {
     const struct path log = path_of(db, LOG_NAME);
     const struct path file = path_of(db, FILE_NAME);
@@ -167,11 +193,16 @@ void history_db_delete(struct history_db *db)
         (void)sqlite3_db_config(db->sqlite, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     }
     history_db_close(db);
-    /* If these fail, the next attempt to open the file finds the same fault. */
     (void)unlink(log.text);
     (void)unlink(file.text);
     (void)rmdir(db->dir);
-    db->error[0] = '\0';
+    return !history_db_exists(db);
+}
+
+uint64_t history_db_free_bytes(const struct history_db *db)
+{
+    struct statvfs st;
+    return statvfs(db->dir, &st) == 0 ? cb_min(st.f_bavail * st.f_frsize, INT64_MAX) : INT64_MAX;
 }
 
 uint64_t history_db_file_bytes(struct history_db *db)
@@ -179,11 +210,11 @@ uint64_t history_db_file_bytes(struct history_db *db)
     const struct path log = path_of(db, LOG_NAME);
     const struct path file = path_of(db, FILE_NAME);
     struct stat st;
-    if (db->sqlite == NULL) {
-        return 0;
+    bool exists = stat(file.text, &st) == 0;
+    if (db->sqlite != NULL && (exists ? st.st_ino != db->inode : errno == ENOENT)) {
+        history_db_reject(db, "it was deleted");
     }
-    if (stat(file.text, &st) != 0 || st.st_ino != db->inode) {
-        history_db_fail(db, "its file was deleted");
+    if (!exists) {
         return 0;
     }
     uint64_t bytes = (uint64_t)st.st_size;
@@ -289,7 +320,7 @@ bool history_db_read_record(struct history_db *db, struct history_record *out)
     if (len == 0 || kept_in.len > sizeof(db->kept_in) ||
         cb_load_le(stored.ptr + len, sizeof(uint32_t)) != (uint32_t)cb_hash(stored.ptr, len) ||
         wire_record_decode(&out->fields, &db->arena, cb_span(stored.ptr, len)) != WIRE_OK) {
-        history_db_fail(db, "a record is corrupt");
+        history_db_reject(db, "a record is corrupt");
         history_record_clear(out);
         return false;
     }
@@ -300,14 +331,10 @@ bool history_db_read_record(struct history_db *db, struct history_record *out)
     return true;
 }
 
-bool history_db_take_record(struct history_db *db, struct history_record *out)
+void history_db_release_record(struct history_db *db, struct history_record *r)
 {
-    if (!history_db_read_record(db, out)) {
-        return false;
-    }
-    out->share = history_db_number(db, 2);
-    history_db_charge(db, out->share, -1, -(int64_t)history_db_bytes(db, 1).len);
-    return true;
+    r->share = history_db_number(db, 2);
+    history_db_charge(db, r->share, -1, -(int64_t)history_db_bytes(db, 1).len);
 }
 
 void history_db_write_record(struct history_db *db, const struct history_record *r)

@@ -3,7 +3,7 @@
  * Owns:     the folder DATA/history, and one connection.
  * Threads:  one.
  * Errors:   the first one stays in `error`, and turns every later statement into a no-op. The owner
- *           then deletes the file. Not for other folders. */
+ *           then closes or deletes the file. Not for other folders. */
 #ifndef CB_NODE_HISTORY_HISTORY_DB_H
 #define CB_NODE_HISTORY_HISTORY_DB_H
 
@@ -32,7 +32,8 @@ struct history_db {
     struct sqlite3_stmt *statements[SQL_END];
     struct sqlite3_stmt *current;
     ino_t inode;
-    char error[160];
+    char error[96];
+    bool is_useless;          /* the error is that the file is corrupt, or of another cluster */
     struct wire_arena *arena; /* of the last record that was read */
     struct cb_buf encoded;
     char kept_in[CB_TUBE_NAME_MAX]; /* the same */
@@ -43,11 +44,14 @@ void history_db_init(struct history_db *db, const char *data_dir);
 bool history_db_exists(const struct history_db *db);
 /* Creates the file if necessary. */
 void history_db_open(struct history_db *db);
+/* Rolls an open transaction back, and forgets the error. */
 void history_db_close(struct history_db *db);
-/* Closes and deletes the file, and forgets the error. */
-void history_db_delete(struct history_db *db);
-/* Sets `error` unless it is set. */
-void history_db_fail(struct history_db *db, const char *why);
+/* Closes and deletes the file. Returns false if it is still there. */
+bool history_db_delete(struct history_db *db);
+/* Sets `error` and `is_useless`, unless there is an error already. */
+void history_db_reject(struct history_db *db, const char *why);
+/* Returns the free space on the file's disk, which need not be that of the queue. */
+uint64_t history_db_free_bytes(const struct history_db *db);
 /* Returns the size of the file and its log. Fails if the file was deleted or replaced. */
 uint64_t history_db_file_bytes(struct history_db *db);
 uint64_t history_db_memory_bytes(void);
@@ -75,8 +79,8 @@ void history_db_store_charges(struct history_db *db);
 
 /* Reads a row of (kept_in, record). The record borrows from `db` until the next one is read. */
 bool history_db_read_record(struct history_db *db, struct history_record *out);
-/* The same for a row of (kept_in, record, share) that the caller then deletes or replaces. */
-bool history_db_take_record(struct history_db *db, struct history_record *out);
+/* Call it next if the row also has the share, and will be deleted or replaced. */
+void history_db_release_record(struct history_db *db, struct history_record *r);
 /* Inserts or replaces a record, in the table for its state. */
 void history_db_write_record(struct history_db *db, const struct history_record *r);
 

@@ -17,14 +17,12 @@ struct answer {
 
 static uint64_t to_wall_ms(const struct answer *a, uint64_t cluster_ms)
 {
-    int64_t ms = (int64_t)(cluster_ms + a->question->to_wall_ms);
-    return ms > 0 ? (uint64_t)ms : 0;
+    return history_clock_to_wall(&a->store->clock, cluster_ms);
 }
 
-static uint64_t to_position(const struct answer *a, uint64_t wall_ms)
+static uint64_t to_position(int64_t cluster_ms)
 {
-    int64_t ms = (int64_t)(wall_ms - a->question->to_wall_ms);
-    return ms > 0 ? cb_min((uint64_t)ms, CB_ID_MAX) * 1000 : 0;
+    return cluster_ms > 0 ? cb_min((uint64_t)cluster_ms, CB_ID_MAX) * 1000 : 0;
 }
 
 /* Gives a step the name inside the namespace of its schedule, or of the tube to which it led. */
@@ -43,10 +41,7 @@ static void add(struct answer *a, struct history_record *r)
     if (!cb_namespace_contains(ns, f->tube)) {
         return;
     }
-    uint64_t keep_ms = history_keep_ms(&a->store->policies, r->kept_in);
-    if (keep_ms == 0 || (f->position != 0 && f->position / 1000 + keep_ms < a->now_ms)) {
-        history_record_strip(r);
-    }
+    history_apply_keep(a->store, r, a->now_ms);
     if (f->n_steps == 0) {
         return;
     }
@@ -96,18 +91,22 @@ static bool has_texts(const struct wire_history_query *q, struct cb_span stored)
 
 static bool start_scan(struct answer *a)
 {
-    static const enum history_sql scans[2][2] = {{SQL_SCAN_NEWEST, SQL_SCAN_OLDEST},
-                                                 {SQL_SCAN_TUBE_NEWEST, SQL_SCAN_TUBE_OLDEST}};
     const struct wire_history_query *q = &a->question->query;
-    uint64_t low = q->since_ms != 0 ? to_position(a, q->since_ms) : 0;
-    uint64_t high = q->until_ms != 0 ? to_position(a, q->until_ms) : INT64_MAX;
+    const struct history_clock *clock = &a->store->clock;
+    const char *name = q->tube[0] != '\0' ? q->tube : a->question->ns;
+    enum history_sql newest = q->tube[0] != '\0' ? SQL_SCAN_TUBE_NEWEST
+                              : name[0] != '\0'  ? SQL_SCAN_NAMESPACE_NEWEST
+                                                 : SQL_SCAN_NEWEST;
+    uint64_t low = q->since_ms != 0 ? to_position(history_clock_first(clock, q->since_ms)) : 0;
+    uint64_t high =
+        q->until_ms != 0 ? to_position(history_clock_last(clock, q->until_ms)) + 999 : INT64_MAX;
     if (q->from != 0) {
         low = q->is_oldest_first ? cb_max(low, q->from) : low;
         high = q->is_oldest_first ? high : cb_min(high, q->from);
     }
-    return q->limit > 0 &&
-           history_db_run(&a->store->db, scans[q->tube[0] != '\0'][q->is_oldest_first], "nns", low,
-                          high, cb_span_str(q->tube));
+    /* Each statement is followed by the one for the opposite order. */
+    return q->limit > 0 && history_db_run(&a->store->db, newest + q->is_oldest_first, "nns", low,
+                                          high, cb_span_str(name));
 }
 
 static uint64_t scan(struct answer *a)
@@ -130,22 +129,44 @@ static uint64_t scan(struct answer *a)
     return 0;
 }
 
+static uint64_t complete_since_ms(const struct answer *a, const struct history_keep *keep)
+{
+    struct history_store *s = a->store;
+    const struct history_question *q = a->question;
+    bool is_confined = q->ns[0] != '\0';
+    struct cb_span ns =
+        is_confined ? cb_span_str(q->ns) : cb_namespace_of(cb_span_str(q->query.tube));
+    uint64_t since_ms = cb_max(s->place.since_ms, keep->keep_us > 0 || is_confined
+                                                      ? history_untrimmed_since_ms(&s->db, ns)
+                                                      : history_db_value(&s->db, SQL_LAST_LOSS));
+    uint64_t kept_us = keep->keep_us > 0 ? keep->complete_us
+                                         : history_keeps_complete_us(&s->keeps, a->now_ms * 1000);
+    since_ms = cb_max(since_ms, (kept_us + 999) / 1000);
+    since_ms = cb_max(since_ms, s->trouble[0] != '\0' ? a->now_ms + 1 : 0);
+    return since_ms > 0 ? to_wall_ms(a, since_ms) : 0;
+}
+
+static uint64_t oldest_open_ms(const struct answer *a)
+{
+    struct history_db *db = &a->store->db;
+    struct history_record r;
+    return a->question->query.is_oldest_first && a->question->ns[0] == '\0' &&
+                   history_db_run(db, SQL_FIRST_OPEN, "") && history_db_read_record(db, &r)
+               ? to_wall_ms(a, r.fields.steps[0].at_ms)
+               : 0;
+}
+
 void history_answer(struct history_store *s, struct history_question *q, uint64_t now_ms)
 {
     struct answer a = {.store = s, .question = q, .now_ms = now_ms};
-    struct cb_span tube = cb_span_str(q->query.tube);
+    const struct history_keep keep =
+        history_keeps_get(&s->keeps, cb_span_str(q->query.tube), now_ms * 1000);
     struct wire_history_page end = {.next = q->query.n_ids > 0 ? look_up(&a) : scan(&a),
-                                    .kept_ms = history_keep_ms(&s->policies, tube),
-                                    .applied_ms = s->place.last.stamp_ns / CB_NS_PER_MS};
-    uint64_t since_ms = s->place.since_ms;
-    if (end.kept_ms > 0) {
-        since_ms = cb_max(since_ms, history_kept_since_ms(&s->db, &s->policies, tube, now_ms));
-    }
-    struct cb_span ns = q->ns[0] != '\0' ? cb_span_str(q->ns) : cb_namespace_of(tube);
-    since_ms = cb_max(since_ms, end.kept_ms > 0 || q->ns[0] != '\0'
-                                    ? history_untrimmed_since_ms(&s->db, ns)
-                                    : history_db_value(&s->db, SQL_LAST_LOSS));
-    end.complete_since_ms = since_ms > 0 ? to_wall_ms(&a, since_ms) : 0;
+                                    .kept_ms = keep.keep_us / 1000,
+                                    .applied_ms = history_place_ms(s),
+                                    .keep_changed_ms = s->keeps.changed_us / 1000};
+    end.complete_since_ms = complete_since_ms(&a, &keep);
+    end.oldest_open_ms = oldest_open_ms(&a);
+    memcpy(end.trouble, s->trouble, sizeof(end.trouble));
     wire_history_page_encode(&end, &q->page);
-    q->is_answered = s->db.error[0] == '\0';
 }

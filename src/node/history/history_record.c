@@ -38,21 +38,16 @@ static bool is_by_last_worker(const struct wire_record *f, const struct history_
 
 static void add_step(struct wire_record *f, const struct history_item *e)
 {
-    if (f->n_steps == WIRE_RECORD_STEPS_MAX) {
-        f->n_steps--;
-        f->steps_dropped++;
-        memmove(&f->steps[WIRE_RECORD_FIRST_STEPS], &f->steps[WIRE_RECORD_FIRST_STEPS + 1],
-                (f->n_steps - WIRE_RECORD_FIRST_STEPS) * sizeof(f->steps[0]));
-    }
     bool moves = e->step == CB_STEP_DEAD_LETTERED || e->step == CB_STEP_REDRIVEN;
     bool is_own_delete = e->step == CB_STEP_DELETED_BY_OTHER && is_by_last_worker(f, e);
-    f->steps[f->n_steps++] =
-        (struct wire_step){.kind = is_own_delete ? CB_STEP_DELETED : e->step,
-                           .attempt = e->attempt,
-                           .at_ms = e->at_us / 1000,
-                           .text = history_item_text(e, moves ? HISTORY_TUBE : HISTORY_TEXT),
-                           .worker = history_item_text(e, HISTORY_WORKER),
-                           .host = history_item_text(e, HISTORY_HOST)};
+    const struct wire_step step = {.kind = is_own_delete ? CB_STEP_DELETED : e->step,
+                                   .attempt = e->attempt,
+                                   .at_ms = e->at_us / 1000,
+                                   .text =
+                                       history_item_text(e, moves ? HISTORY_TUBE : HISTORY_TEXT),
+                                   .worker = history_item_text(e, HISTORY_WORKER),
+                                   .host = history_item_text(e, HISTORY_HOST)};
+    wire_record_insert(f, f->n_steps, &step);
     if (e->step == CB_STEP_ERROR) {
         cut_old_errors(f);
     }

@@ -1,5 +1,6 @@
 #include "node/history/history_task.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/cb_math.h"
@@ -9,6 +10,12 @@
 
 /* A fault that repeats must not keep the disk busy. */
 #define RETRY_MS 5000
+/* Limits a transaction, because the write-ahead log holds every page that it changes. */
+#define EVENTS_MAX 8192
+/* The least number of records that a step of trimming removes. */
+#define TRIMMED_MIN 512
+/* Stays free on the file's disk, because even deleting records needs space. */
+#define DISK_MARGIN (16 * CB_MIB)
 
 struct history_store *history_store_create(const char *data_dir)
 {
@@ -20,68 +27,96 @@ struct history_store *history_store_create(const char *data_dir)
 void history_store_destroy(struct history_store *s)
 {
     history_db_close(&s->db);
-    cb_policies_fini(&s->policies);
+    history_keeps_fini(&s->keeps);
+    history_keeps_fini(&s->log_keeps);
     cb_free(s);
 }
 
-/* ---- the place in the log ---- */
+/* ---- the file, and its place in the log ---- */
 
-static void note_gap(struct history_store *s, struct history_mark until)
+static void note_gap(struct history_store *s)
 {
-    s->place.last = until;
-    s->place.since_ms =
-        cb_max(s->place.since_ms, until.stamp_ns / CB_NS_PER_MS + (until.index > 0));
+    s->place.last = s->at;
+    s->place.since_ms = cb_max(s->place.since_ms, history_place_ms(s) + (s->at.index > 0));
     s->is_ahead = false;
 }
 
 static void delete_file(struct history_store *s)
 {
-    history_db_delete(&s->db);
-    s->stored_place = (struct history_place){0};
-    s->are_policies_stored = false;
+    s->has_looked = history_db_delete(&s->db);
 }
 
-static void start_again(struct history_store *s, struct history_mark at, const char *why)
+/* Forgets all that the file has said, since it may be about another log. */
+static void forget_file(struct history_store *s)
+{
+    history_keeps_copy(&s->keeps, &s->log_keeps);
+    s->place.since_ms = s->last_position = s->clock.n = 0;
+    note_gap(s);
+}
+
+static void discard_file(struct history_store *s, const char *why)
 {
     cb_log(CB_LOG_WARN, "history.restarted",
            "err=\"%s\" effect=\"this node's history of jobs is lost\"", why);
     s->counters.restarts++;
-    s->place.since_ms = 0;
     delete_file(s);
-    note_gap(s, at);
+    forget_file(s);
 }
 
-static void load_place(struct history_store *s, const struct history_task *t)
+/* Compares the node's log with the place of a file that was opened again. */
+static void catch_up(struct history_store *s)
 {
-    struct history_db *db = &s->db;
-    history_db_open(db);
-    if (!history_db_run(db, SQL_READ_STATE, "")) {
-        history_db_fail(db, "it has no state");
-    } else if (history_db_number(db, 0) != t->cluster) {
-        history_db_fail(db, "it belongs to another cluster");
-    } else {
-        s->place.last = (struct history_mark){history_db_number(db, 1), history_db_number(db, 2),
-                                              history_db_number(db, 3)};
-        s->place.since_ms = history_db_number(db, 4);
-        s->stored_place = s->place;
-        s->is_ahead = true;
-    }
-    if (!history_db_is_ok(db)) {
-        start_again(s, t->from, db->error);
+    const struct history_mark last = s->place.last;
+    if (s->at.index == last.index ? s->at.digest != last.digest
+                                  : s->at.index < last.index && s->at.stamp_ns > last.stamp_ns) {
+        discard_file(s, "the cluster was reset to an earlier state");
+    } else if (s->at.index >= last.index) {
+        history_keeps_join(&s->keeps, &s->log_keeps, last.stamp_ns / 1000);
+        s->is_ahead = false;
+        if (s->at.index > last.index) {
+            note_gap(s);
+        }
     }
 }
 
-/* Compares an entry of the node's log with the place of a file that an earlier process left. */
-static void catch_up(struct history_store *s, struct history_mark at)
+static void open_file(struct history_store *s)
 {
-    const struct history_mark *last = &s->place.last;
-    if (at.index > last->index) {
-        note_gap(s, at);
-    } else if (at.index == last->index ? at.digest != last->digest : at.stamp_ns > last->stamp_ns) {
-        start_again(s, at, "the cluster was reset to an earlier state");
-    } else {
-        s->is_ahead = at.index < last->index;
+    history_db_open(&s->db);
+    s->has_looked = false;
+    s->is_ahead = history_state_load(s);
+    if (s->is_ahead) {
+        catch_up(s);
     }
+}
+
+/* Closing the file rolls its transaction back. The first fault is retried at once. */
+static void recover_from_fault(struct history_store *s, const struct history_task *t)
+{
+    if (s->db.error[0] == '\0') {
+        return;
+    }
+    (void)snprintf(s->fault, sizeof(s->fault), "its history file has failed: %s", s->db.error);
+    s->retry_ms = t->now_ms + (s->has_failed ? RETRY_MS : 0);
+    s->has_failed = true;
+    if (s->db.is_useless) {
+        discard_file(s, s->db.error);
+    } else {
+        history_db_close(&s->db);
+        forget_file(s);
+    }
+}
+
+static bool may_write(const struct history_store *s, const struct history_task *t)
+{
+    return history_db_is_ok(&s->db) && !s->is_ahead && t->now_ms >= s->retry_ms;
+}
+
+static void commit(struct history_store *s, struct history_task *t)
+{
+    history_db_store_charges(&s->db);
+    history_state_store(s);
+    (void)history_db_run(&s->db, SQL_COMMIT, "");
+    atomic_fetch_add(&t->progress, 1);
 }
 
 /* ---- events ---- */
@@ -93,167 +128,241 @@ static int compare_events(const void *a, const void *b)
     return x->id != y->id ? (x->id > y->id) - (x->id < y->id) : (x > y) - (x < y);
 }
 
-/* Appends pointers to the events that the file lacks, and moves the place behind them. */
-static void select_events(struct history_store *s, const struct history_task *t, struct cb_buf *out)
+static void pass_mark(struct history_store *s, struct history_mark mark, bool follows_loss)
 {
-    struct cb_span rest = cb_buf_span(&t->batch);
+    s->at = mark;
     if (s->is_ahead) {
-        catch_up(s, t->from);
-    } else if (t->from.index != s->place.last.index) {
-        note_gap(s, t->from);
+        catch_up(s);
+    } else if (follows_loss) {
+        note_gap(s);
+    } else {
+        s->place.last = mark;
     }
-    for (const struct history_item *item; (item = history_batch_next(&rest)) != NULL;) {
-        if (item->step != CB_STEP_NONE) {
-            cb_buf_append(out, &item, s->is_ahead ? 0 : sizeof(item));
-        } else if (s->is_ahead) {
-            catch_up(s, item->mark);
-        } else {
-            s->place.last = item->mark;
+}
+
+/* Takes the entries for one transaction off `rest`, and appends pointers to the events that the
+ * file lacks. */
+static void select_events(struct history_store *s, struct cb_span *rest, struct cb_buf *out)
+{
+    for (struct history_item *item; (item = history_batch_next(rest)) != NULL;) {
+        if (item->step == CB_STEP_NONE) {
+            pass_mark(s, item->mark, item->follows_loss);
+            if (cb_buf_len(out) >= EVENTS_MAX * sizeof(void *)) {
+                return;
+            }
+        } else if (!s->is_ahead) {
+            /* The ends of one entry count on from its time, which a restart can forget. */
+            if (cb_step_is_last(item->step)) {
+                item->at_us = s->last_position = cb_max(item->at_us, s->last_position + 1);
+            }
+            cb_buf_append(out, &item, sizeof(void *));
         }
     }
 }
 
 /* Takes all events of one job, so that a short-lived job is written only once. */
-static void store_job(struct history_db *db, const struct history_item *const *events, size_t n)
+static void store_job(struct history_store *s, const struct history_item *const *events, size_t n)
 {
+    struct history_db *db = &s->db;
     struct history_record r;
+    const struct wire_record *f = &r.fields;
     uint64_t id = events[0]->id;
     bool is_late = events[0]->lens[HISTORY_TUBE] == 0;
     history_record_clear(&r);
     bool was_stored = events[0]->step != CB_STEP_PUT &&
                       history_db_run(db, is_late ? SQL_READ_DONE : SQL_READ_OPEN, "n", id) &&
-                      history_db_take_record(db, &r);
+                      history_db_read_record(db, &r);
+    if (was_stored) {
+        history_db_release_record(db, &r);
+    }
     for (size_t i = 0; i < n; i++) {
+        if (f->position == 0) {
+            history_apply_keep(s, &r, history_place_ms(s));
+        }
         history_record_apply(&r, events[i]);
     }
-    if (r.fields.n_steps > 0) {
+    if (f->n_steps > 0) {
         history_db_write_record(db, &r);
     }
-    if (was_stored && (r.fields.n_steps == 0 || r.fields.position != 0)) {
+    if (was_stored && (f->n_steps == 0 || f->position != 0)) {
         (void)history_db_run(db, SQL_DELETE_OPEN, "n", id);
+    }
+    /* A search would miss a job whose body was left out. */
+    if (f->position != 0 && f->body.len == 0 && f->size > 0 && f->n_steps > 0 &&
+        f->steps[0].kind == CB_STEP_PUT) {
+        s->place.since_ms = cb_max(s->place.since_ms, f->position / 1000 + 1);
     }
 }
 
-static void store_events(struct history_db *db, const struct history_item **events, size_t n)
+static void store_events(struct history_store *s, const struct history_item **events, size_t n)
 {
-    if (n > 0) {
-        qsort(events, n, sizeof(*events), compare_events);
-    }
+    qsort(events, n, sizeof(*events), compare_events);
     for (size_t first = 0, end = 0; first < n; first = end) {
         while (end < n && events[end]->id == events[first]->id) {
             end++;
         }
-        store_job(db, events + first, end - first);
+        store_job(s, events + first, end - first);
     }
 }
 
-/* ---- a task ---- */
-
-static void store_place(struct history_store *s)
+/* Removes at least as many records as were added, or the file would grow under a steady load. */
+static void trim(struct history_store *s, struct history_task *t, size_t added)
 {
-    const struct history_place *p = &s->place;
-    if (memcmp(p, &s->stored_place, sizeof(*p)) != 0) {
-        (void)history_db_run(&s->db, SQL_WRITE_PLACE, "nnnnn", p->cluster, p->last.index,
-                             p->last.digest, p->last.stamp_ns, p->since_ms);
-        s->stored_place = *p;
+    uint64_t fits =
+        cb_excess(history_db_file_bytes(&s->db) + history_db_free_bytes(&s->db), DISK_MARGIN);
+    uint64_t bytes_max = cb_max(cb_min(t->bytes_max, fits), HISTORY_BYTES_MIN);
+    bool has_more = true;
+    for (size_t i = 0; i <= added / TRIMMED_MIN && has_more; i++) {
+        (void)history_db_run(&s->db, SQL_BEGIN, "");
+        has_more = history_trim(s, bytes_max);
+        commit(s, t);
     }
+    t->is_behind |= has_more && history_db_is_ok(&s->db);
 }
 
-static void write_all(struct history_store *s,
-                      struct history_task *t,
-                      const struct history_item **events,
-                      size_t n)
+static void write_events(struct history_store *s, struct history_task *t, struct cb_buf *selected)
 {
-    (void)history_db_run(&s->db, SQL_BEGIN, "");
-    if (!s->are_policies_stored) {
-        history_store_policies(s, s->place.last.stamp_ns / CB_NS_PER_MS);
+    size_t n = cb_buf_len(selected) / sizeof(void *);
+    bool is_on = t->mode == HISTORY_ON;
+    if (is_on && s->has_looked && t->now_ms >= s->retry_ms &&
+        (n > 0 || history_keeps_any(&s->keeps))) {
+        open_file(s);
     }
-    store_events(&s->db, events, n);
-    if (t->does_upkeep) {
-        history_check_open(s, t);
-        t->is_behind = history_expire(s, t->now_ms);
+    bool is_stored = is_on && may_write(s, t);
+    if (n > 0 && is_stored) {
+        (void)history_db_run(&s->db, SQL_BEGIN, "");
+        store_events(s, (const struct history_item **)(void *)selected->base, n);
+        commit(s, t);
+        is_stored = history_db_is_ok(&s->db);
     }
-    t->is_behind |= history_trim(s, t->bytes_max);
-    history_db_store_charges(&s->db);
-    store_place(s);
-    (void)history_db_run(&s->db, SQL_COMMIT, "");
-    history_erase(s, t->now_ms);
-}
-
-/* Trimming needs time and space itself, so a file that is far too large is deleted instead. */
-static void yield_space(struct history_store *s, const struct history_task *t)
-{
-    uint64_t bytes = history_db_file_bytes(&s->db);
-    if (bytes > 0 &&
-        (t->bytes_max < HISTORY_BYTES_MIN || bytes / 2 > t->bytes_max + HISTORY_BYTES_MIN)) {
-        start_again(s, s->place.last, "the queue needs its disk space");
+    if (n > 0 && !is_stored) {
+        s->counters.dropped += n;
+        note_gap(s);
     }
+    if (may_write(s, t)) {
+        trim(s, t, n);
+        s->has_failed &= n == 0 || !history_db_is_ok(&s->db);
+    }
+    recover_from_fault(s, t);
 }
 
 static void write_batch(struct history_store *s, struct history_task *t)
 {
     struct cb_buf selected = CB_BUF_NULL;
-    select_events(s, t, &selected);
-    size_t n = cb_buf_len(&selected) / sizeof(void *);
-    bool is_wanted = n > 0 || history_keeps_any(&s->policies);
-    if (s->db.sqlite == NULL && is_wanted && t->bytes_max >= HISTORY_BYTES_MIN &&
-        t->now_ms >= s->retry_ms) {
-        history_db_open(&s->db);
-    }
-    if (history_db_is_ok(&s->db) && !s->is_ahead) {
-        write_all(s, t, (const struct history_item **)(void *)selected.base, n);
-    } else {
-        t->n_ids = 0;
-    }
-    if (!history_db_is_ok(&s->db) && n > 0) {
-        s->counters.dropped += n;
-        note_gap(s, s->place.last);
-    }
+    struct cb_span rest = cb_buf_span(&t->batch);
+    do {
+        /* A period begins after the stored records, so that it moves none of them. */
+        const struct history_period period = {(int64_t)history_place_ms(s) + 1, t->to_wall_ms};
+        cb_buf_clear(&selected);
+        select_events(s, &rest, &selected);
+        if (t->is_wall_agreed && !s->is_ahead && history_clock_set(&s->clock, period)) {
+            s->is_clock_stored = false;
+        }
+        write_events(s, t, &selected);
+    } while (rest.len > 0);
     cb_buf_fini(&selected);
 }
 
-static void recover_from_fault(struct history_store *s, struct history_task *t)
+/* ---- a task ---- */
+
+static void do_upkeep(struct history_store *s, struct history_task *t)
 {
-    if (s->db.error[0] != '\0') {
-        start_again(s, s->is_ahead ? t->from : s->place.last, s->db.error);
-        s->retry_ms = s->counters.restarts > 1 ? t->now_ms + RETRY_MS : 0;
+    struct history_db *db = &s->db;
+    (void)history_db_run(db, SQL_BEGIN, "");
+    history_check_open(s, t);
+    t->is_behind |= history_expire(s, t->now_ms);
+    commit(s, t);
+    history_erase(s, t->now_ms);
+    if (!history_keeps_any(&s->keeps) && history_db_value(db, SQL_HAS_RECORDS) == 0) {
+        s->place.since_ms = cb_max(s->place.since_ms, history_db_value(db, SQL_LAST_LOSS));
+        if (history_db_is_ok(db)) {
+            delete_file(s);
+        }
+    }
+    recover_from_fault(s, t);
+}
+
+static void take_keeps(struct history_store *s, const struct history_task *t)
+{
+    history_keeps_copy(&s->log_keeps, &t->keeps);
+    if (!s->is_ahead) {
+        history_keeps_join(&s->keeps, &s->log_keeps, history_place_ms(s) * 1000);
+        s->are_keeps_stored = false;
+        s->next_expiry_ms = 0;
     }
 }
 
-static void take_policies(struct history_store *s, const struct history_task *t)
+static void look_for_file(struct history_store *s, const struct history_task *t)
 {
-    cb_policies_fini(&s->policies);
-    CB_ASSERT(cb_policies_decode(&s->policies, cb_buf_span(&t->policies)) == CB_POLICIES_OK);
-    s->are_policies_stored = false;
+    if (s->db.sqlite == NULL && !s->has_looked &&
+        (t->now_ms >= s->retry_ms || t->question != NULL)) {
+        s->has_looked = !history_db_exists(&s->db);
+        if (!s->has_looked) {
+            open_file(s);
+        }
+    }
+    if (history_db_file_bytes(&s->db) > 0 && t->mode == HISTORY_YIELD) {
+        discard_file(s, "the queue needs its disk space");
+    }
+    recover_from_fault(s, t);
+}
+
+static void report_trouble(struct history_store *s, const struct history_task *t)
+{
+    bool is_waiting = t->now_ms < s->retry_ms || (s->db.sqlite == NULL && !s->has_looked);
+    const char *trouble = t->mode == HISTORY_OFF  ? "its history-size is below 8m"
+                          : t->mode != HISTORY_ON ? "its disk is nearly full"
+                          : is_waiting            ? s->fault
+                                                  : "";
+    if (strcmp(trouble, s->trouble) == 0) {
+        return;
+    }
+    (void)snprintf(s->trouble, sizeof(s->trouble), "%s", trouble);
+    if (trouble[0] != '\0') {
+        cb_log(CB_LOG_WARN, "history.stopped",
+               "err=\"%s\" effect=\"this node records no jobs and no error texts\"", trouble);
+    } else {
+        cb_log(CB_LOG_INFO, "history.resumed", "index=%llu", (unsigned long long)s->at.index);
+    }
+}
+
+static void answer(struct history_store *s, const struct history_task *t)
+{
+    struct history_question *q = t->question;
+    bool is_readable = !s->is_ahead && (s->db.sqlite != NULL || s->has_looked);
+    if (is_readable) {
+        history_answer(s, q, t->now_ms);
+        is_readable = s->db.error[0] == '\0';
+        recover_from_fault(s, t);
+    }
+    (void)snprintf(q->failure, sizeof(q->failure), "%s",
+                   is_readable   ? ""
+                   : s->is_ahead ? "its history is starting"
+                                 : s->fault);
 }
 
 void history_store_run(struct history_store *s, struct history_task *t)
 {
     t->is_behind = false;
-    if (!s->has_started) {
-        s->has_started = true;
-        s->place.cluster = t->cluster;
-        if (history_db_exists(&s->db)) {
-            load_place(s, t);
-        }
+    s->place.cluster = t->cluster;
+    s->clock.guess_ms = t->to_wall_ms;
+    pass_mark(s, t->from, t->from.index != s->at.index);
+    if (t->has_keeps) {
+        take_keeps(s, t);
     }
-    if (t->has_policies) {
-        take_policies(s, t);
-    }
-    yield_space(s, t);
-    recover_from_fault(s, t);
+    look_for_file(s, t);
     write_batch(s, t);
-    if (t->question != NULL && !s->is_ahead) {
-        history_answer(s, t->question, t->now_ms);
+    if (!may_write(s, t)) {
+        t->n_ids = 0;
+    } else if (t->does_upkeep) {
+        do_upkeep(s, t);
     }
-    if (t->does_upkeep && !s->is_ahead && !history_keeps_any(&s->policies) &&
-        history_db_value(&s->db, SQL_HAS_RECORDS) == 0 && history_db_is_ok(&s->db)) {
-        s->place.since_ms = cb_max(s->place.since_ms, history_db_value(&s->db, SQL_LAST_LOSS));
-        delete_file(s);
+    report_trouble(s, t);
+    if (t->question != NULL) {
+        answer(s, t);
     }
-    recover_from_fault(s, t);
     s->counters.file_bytes = history_db_file_bytes(&s->db);
     t->counters = s->counters;
     t->memory_bytes = history_db_memory_bytes();
-    t->is_needed = s->db.sqlite != NULL || history_keeps_any(&s->policies);
+    t->is_needed = !s->has_looked || history_keeps_any(&s->keeps);
 }

@@ -1,16 +1,19 @@
 /* One turn of the history's thread: it stores a batch, removes old records, and answers a query.
  *
- * The loop fills a task, and gets it back with its results, so the two threads share nothing else.
+ * The loop fills a task, and gets it back with its results. Meanwhile it reads only `progress`.
  * Owns:     a store owns the database. A task's buffers are its owner's.
  * Threads:  one at a time.
- * Errors:   none leave: the store deletes its file, counts that, and starts again. */
+ * Errors:   none leave. The store notes a gap, reports why it records nothing, and tries again. */
 #ifndef CB_NODE_HISTORY_HISTORY_TASK_H
 #define CB_NODE_HISTORY_HISTORY_TASK_H
 
+#include <stdatomic.h>
+
 #include "common/wire/wire_history.h"
 #include "node/history/history_batch.h"
+#include "node/history/history_keeps.h"
 
-/* With less disk space than this, nothing is recorded. */
+/* No limit trims the file below this size. */
 #define HISTORY_BYTES_MIN (8 * CB_MIB)
 /* Limits the unfinished jobs that one task compares with the state machine. */
 #define HISTORY_CHECKS_MAX 2048
@@ -22,24 +25,35 @@ struct history_question {
     bool exists[WIRE_RECORDS_MAX];
     bool is_outside[WIRE_RECORDS_MAX]; /* of the namespace; its record may not know that */
     uint64_t created_ms[WIRE_RECORDS_MAX];
-    uint64_t to_wall_ms; /* added to a time of the cluster's clock, modulo 2^64 */
+
     struct cb_buf page;
-    bool is_answered; /* false after a fault, and while the node replays its log */
+    char failure[WIRE_HISTORY_TROUBLE_MAX]; /* empty: `page` is the answer */
 };
 
 struct history_counters {
     uint64_t file_bytes;
     uint64_t dropped;  /* events that were not stored, and records that made space */
-    uint64_t restarts; /* after a fault */
+    uint64_t restarts; /* with an empty file */
+};
+
+/* Only the first mode stores events. The next two still remove and show records. */
+enum history_mode {
+    HISTORY_ON,
+    HISTORY_OFF,
+    HISTORY_LOW_DISK,
+    HISTORY_YIELD, /* the queue needs the file's disk space */
 };
 
 struct history_task {
     uint64_t cluster;
     struct history_mark from; /* the entry before the batch */
-    struct cb_buf batch;
-    bool has_policies; /* they differ from those of the last task */
-    struct cb_buf policies;
-    uint64_t now_ms;    /* of the cluster's clock */
+    struct cb_buf batch;      /* it ends with a mark */
+    bool has_keeps;           /* they differ from those of the last task */
+    struct history_keeps keeps;
+    uint64_t now_ms;     /* of the cluster's clock */
+    int64_t to_wall_ms;  /* added to that, it gives the time of day... */
+    bool is_wall_agreed; /* ...of a majority of the members; otherwise of this host */
+    enum history_mode mode;
     uint64_t bytes_max; /* on disk */
     bool does_upkeep;
     struct history_question *question; /* may be NULL */
@@ -47,6 +61,8 @@ struct history_task {
     /* Before the task: jobs that have ended. After it: jobs that have a record without an end. */
     uint64_t ids[HISTORY_CHECKS_MAX];
     uint32_t n_ids;
+
+    atomic_uint progress; /* counts transactions */
 
     /* Results. */
     bool is_needed; /* it has a file, or is waiting to make one */

@@ -1,106 +1,54 @@
 /* Removes records: those whose time is over, those of ended jobs without `keep`, and the oldest
  * ones of the largest namespace at the size limit. Each call does a limited amount of work. */
 #include "common/base/cb_math.h"
-#include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
 #include "node/history/history_store.h"
 
-#define EXPIRE_TUBES_MAX 256
+#define EXPIRE_TUBES_MAX 1024
+/* The rest after a pass over all tubes grows with their number, so an idle node stays idle. */
+#define EXPIRE_TUBES_PER_MS 10
 #define EXPIRE_RECORDS_MAX UINT64_C(2048)
 #define ERASE_INTERVAL_MS 10000
 #define TRIM_RECORDS UINT64_C(64)
-#define TRIM_ROUNDS_MAX 256
+#define TRIM_ROUNDS_MAX 8
 /* Limits the part of the disk space that is left to the write-ahead log. */
 #define LOG_BYTES_MAX (32 * CB_MIB)
 #define FREE_PAGES_MIN 128
 /* Limits the table of losses. Names with one bucket can only make each other look less complete. */
 #define LOSS_BUCKETS 4096
 
-/* ---- since when each pattern has kept jobs ---- */
-
-static const struct cb_policy_value *keep_of(const struct cb_policies *set, struct cb_span tube)
+void history_apply_keep(const struct history_store *s, struct history_record *r, uint64_t now_ms)
 {
-    return tube.len > 0 && set->all != NULL
-               ? cb_policy_get(cb_policies_match(set, tube), CB_POLICY_KEEP)
-               : NULL;
-}
-
-uint64_t history_keep_ms(const struct cb_policies *set, struct cb_span tube)
-{
-    const struct cb_policy_value *keep = keep_of(set, tube);
-    return keep != NULL ? keep->n * 1000 : 0;
-}
-
-bool history_keeps_any(const struct cb_policies *set)
-{
-    for (uint32_t i = 0; i < set->n; i++) {
-        if (set->all[i].values[CB_POLICY_KEEP].n > 0) {
-            return true;
-        }
+    const struct wire_record *f = &r->fields;
+    if (r->kept_in.len == 0 || f->n_steps == 0) {
+        return;
     }
-    return false;
-}
-
-uint64_t history_kept_since_ms(struct history_db *db,
-                               const struct cb_policies *stored,
-                               struct cb_span tube,
-                               uint64_t now_ms)
-{
-    const struct cb_policy_value *keep = keep_of(stored, tube);
-    if (keep == NULL ||
-        !history_db_run(db, SQL_READ_PATTERN, "s", stored->all[keep->owner].pattern)) {
-        return now_ms;
+    const struct history_keep keep = history_keeps_get(&s->keeps, r->kept_in, now_ms * 1000);
+    /* This runs before each step is added, so the last step is as old as the key, or all are. */
+    if (keep.keep_us == 0 ||
+        (f->position != 0 ? f->position < keep.removed_us
+                          : f->steps[f->n_steps - 1].at_ms * 1000 < keep.on_since_us)) {
+        history_record_strip(r);
     }
-    return cb_max(history_db_number(db, 0), cb_excess(now_ms, keep->n * 1000));
-}
-
-/* Every tube has the values of some old and some new pattern. A new pattern is as complete as the
- * least complete of those that it takes over. */
-void history_store_policies(struct history_store *s, uint64_t at_ms)
-{
-    struct history_db *db = &s->db;
-    const struct cb_policies *to = &s->policies;
-    struct cb_policies from = {0};
-    if (history_db_run(db, SQL_READ_STATE, "") &&
-        cb_policies_decode(&from, history_db_bytes(db, 5)) != CB_POLICIES_OK) {
-        history_db_fail(db, "its policies are corrupt");
-    }
-    uint64_t *since_ms = cb_calloc(to->n + 1, sizeof(*since_ms));
-    for (uint32_t i = 0; i < from.n + to->n && history_db_is_ok(db); i++) {
-        struct cb_span pattern = i < from.n ? from.all[i].pattern : to->all[i - from.n].pattern;
-        const struct cb_policy_value *keep = keep_of(to, pattern);
-        if (keep != NULL) {
-            since_ms[keep->owner] =
-                cb_max(since_ms[keep->owner], history_kept_since_ms(db, &from, pattern, at_ms));
-        }
-    }
-    (void)history_db_run(db, SQL_DELETE_PATTERNS, "");
-    for (uint32_t i = 0; i < to->n; i++) {
-        if (to->all[i].values[CB_POLICY_KEEP].n > 0) {
-            (void)history_db_run(db, SQL_WRITE_PATTERN, "sn", to->all[i].pattern, since_ms[i]);
-        }
-    }
-    (void)history_db_run(db, SQL_WRITE_POLICIES, "s", cb_buf_span(&to->bytes));
-    s->are_policies_stored = true;
-    cb_free(since_ms);
-    cb_policies_fini(&from);
 }
 
 /* ---- records of jobs that seem to exist ---- */
 
-/* Strips a record whose `keep` is gone, and adds `end` unless it is NULL. */
+/* Applies the policies to a record, and adds `end` unless it is NULL. */
 static void revise(struct history_store *s, uint64_t id, const struct history_item *end)
 {
     struct history_db *db = &s->db;
     struct history_record r;
     bool has_end = end != NULL && history_db_run(db, SQL_READ_DONE, "n", id);
-    if (!history_db_run(db, SQL_READ_OPEN, "n", id) || !history_db_take_record(db, &r)) {
+    if (!history_db_run(db, SQL_READ_OPEN, "n", id) || !history_db_read_record(db, &r)) {
         return;
     }
-    if (history_keep_ms(&s->policies, r.kept_in) == 0) {
-        s->has_expired |= r.kept_in.len > 0 || end != NULL;
-        history_record_strip(&r);
+    history_apply_keep(s, &r, history_place_ms(s));
+    if (end == NULL && r.kept_in.len > 0) {
+        return;
     }
+    history_db_release_record(db, &r);
+    s->has_expired |= r.kept_in.len == 0;
     if (end != NULL) {
         history_record_apply(&r, end);
     }
@@ -124,11 +72,17 @@ void history_check_open(struct history_store *s, struct history_task *t)
         revise(s, t->ids[i], &end);
     }
     t->n_ids = 0;
+    if (s->checked_id == 0) {
+        s->stripped_us = s->stripping_us;
+        s->stripping_us = cb_max(s->keeps.changed_us, s->place.last.stamp_ns / 1000);
+    }
     for (bool has_row =
              history_db_run(db, SQL_LIST_OPEN, "nn", s->checked_id, (uint64_t)HISTORY_CHECKS_MAX);
          has_row; has_row = history_db_next(db)) {
         struct cb_span kept_in = history_db_bytes(db, 1);
-        is_stale[t->n_ids] = kept_in.len > 0 && history_keep_ms(&s->policies, kept_in) == 0;
+        const struct history_keep keep = history_keeps_get(&s->keeps, kept_in, 0);
+        is_stale[t->n_ids] =
+            kept_in.len > 0 && (keep.keep_us == 0 || keep.on_since_us > s->stripped_us);
         t->ids[t->n_ids++] = history_db_number(db, 0);
     }
     s->checked_id = t->n_ids == HISTORY_CHECKS_MAX ? t->ids[t->n_ids - 1] : 0;
@@ -175,29 +129,36 @@ bool history_expire(struct history_store *s, uint64_t now_ms)
     struct history_db *db = &s->db;
     struct row rows[EXPIRE_RECORDS_MAX];
     uint64_t left = EXPIRE_RECORDS_MAX;
+    if (now_ms < s->next_expiry_ms) {
+        return false;
+    }
     for (unsigned n = 0; n < EXPIRE_TUBES_MAX; n++) {
         char name[CB_TUBE_NAME_MAX];
         bool has_tube =
             history_db_run(db, SQL_NEXT_TUBE, "s", cb_span(s->expired_tube, s->expired_tube_len));
         struct cb_span tube = has_tube ? history_db_bytes(db, 0) : CB_SPAN_NULL;
         if (tube.len == 0 || tube.len > sizeof(name)) {
-            s->expired_tube_len = 0;
+            s->next_expiry_ms = now_ms + s->visited_tubes / EXPIRE_TUBES_PER_MS;
+            s->expired_tube_len = s->visited_tubes = 0;
             return false;
         }
         tube.ptr = memcpy(name, tube.ptr, tube.len);
-        uint64_t keep_ms = history_keep_ms(&s->policies, tube);
-        uint64_t below = keep_ms > 0 ? cb_excess(now_ms, keep_ms) * 1000 : INT64_MAX;
-        if (history_db_run(db, SQL_EXPIRED, "snn", tube, below, left)) {
+        const struct history_keep keep = history_keeps_get(&s->keeps, tube, now_ms * 1000);
+        uint64_t below = keep.keep_us > 0 ? cb_min(keep.removed_us, INT64_MAX) : INT64_MAX;
+        if (history_db_number(db, 1) < below &&
+            history_db_run(db, SQL_EXPIRED, "snn", tube, below, left)) {
             left -= delete_rows(db, SQL_DELETE_DONE, rows, left);
             s->has_expired = true;
+            s->are_keeps_stored &= !history_keeps_note_expiry(&s->keeps, tube, now_ms * 1000);
         }
         if (left == 0) {
-            return true;
+            break;
         }
         memcpy(s->expired_tube, name, tube.len);
         s->expired_tube_len = tube.len;
+        s->visited_tubes++;
     }
-    return false;
+    return true;
 }
 
 void history_erase(struct history_store *s, uint64_t now_ms)
@@ -236,7 +197,7 @@ static bool drop_oldest(struct history_store *s)
         return true;
     }
     size_t n = delete_rows(db, are_done ? SQL_DELETE_DONE : SQL_DELETE_OPEN, rows, TRIM_RECORDS);
-    uint64_t until_ms = are_done ? rows[n - 1].key / 1000 : s->place.last.stamp_ns / CB_NS_PER_MS;
+    uint64_t until_ms = are_done ? rows[n - 1].key / 1000 : history_place_ms(s);
     for (size_t i = 0; i < n; i++) {
         if (i == 0 || rows[i].bucket != rows[i - 1].bucket) {
             (void)history_db_run(db, SQL_WRITE_LOSS, "nn", rows[i].bucket, until_ms + 1);

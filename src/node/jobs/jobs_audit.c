@@ -1,14 +1,14 @@
 #include "node/jobs/jobs_audit.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "common/base/cb_caps.h"
 #include "common/base/cb_policy.h"
 #include "common/base/cb_schedule.h"
 #include "common/base/cb_tube_name.h"
 
-#define NAMED_BYTES_MAX 400 /* limits the ids, patterns or schedules of one line */
+#define NAMED_BYTES_MAX                                                                            \
+    400 /* limits the ids, patterns or schedules of one line; more ids get more lines */
 
 /* The other operations only read, renew a lease, or continue a load that was logged. */
 static const char *const actions[CB_OP_END] = {[CB_OP_RAISE_NEXT_ID] = "raise-next-id",
@@ -93,7 +93,6 @@ static void add_targets(struct names *list, const struct jsm *m, const struct cb
 {
     struct cb_schedule_step step;
     struct cb_schedule schedule;
-    char id[24];
     if (c->op == CB_OP_POLICIES_SET) {
         add_changed_patterns(list, jsm_read_policies(m), c->body);
     } else if (c->op == CB_OP_SCHEDULES_SET && cb_schedule_list_is_valid(c->body, true)) {
@@ -105,18 +104,42 @@ static void add_targets(struct names *list, const struct jsm *m, const struct cb
         add(list, step.name);
     } else if (c->op == CB_OP_NAMESPACE_CAPS) {
         add(list, c->tube);
-    } else if (c->id != 0 && c->tube.len > 0) {
-        add(list, cb_span(id, (size_t)snprintf(id, sizeof(id), "%" PRIu64, c->id)));
     }
 }
 
-static void
+static bool has_id(const struct cb_command *c)
+{
+    return c->id != 0 && c->tube.len > 0 && c->op != CB_OP_NAMESPACE_CAPS;
+}
+
+/* Adds the first ids as one range. Returns how many commands that covers. */
+static uint32_t add_range(struct names *list, const struct cb_command *c, uint32_t n)
+{
+    uint32_t len = 1;
+    while (len < n && c[len].id == c->id + len) {
+        len++;
+    }
+    cb_buf_printf(&list->text, "%s%" PRIu64, list->n > 0 ? "," : "", c->id);
+    if (len > 1) {
+        cb_buf_printf(&list->text, "-%" PRIu64, c[len - 1].id);
+    }
+    list->n += len;
+    return len;
+}
+
+/* Returns how many of the commands the line covers. */
+static uint32_t
 log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_command *c, uint32_t n)
 {
     struct cb_buf line = CB_BUF_NULL;
     struct names list = {0};
-    for (uint32_t i = 0; i < n; i++) {
-        add_targets(&list, m, &c[i]);
+    uint32_t i = 0;
+    while (i < n && !(has_id(&c[i]) && cb_buf_len(&list.text) >= NAMED_BYTES_MAX)) {
+        if (has_id(&c[i])) {
+            i += add_range(&list, &c[i], n - i);
+        } else {
+            add_targets(&list, m, &c[i++]);
+        }
     }
     put_field(&line, "tube", c->op != CB_OP_NAMESPACE_CAPS ? c->tube : CB_SPAN_NULL);
     put_field(&line, "to", c->op == CB_OP_REDRIVE ? c->note : CB_SPAN_NULL);
@@ -129,6 +152,7 @@ log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_comman
     rpc_call_audit(call, action_of(c), cb_buf_span(&line));
     cb_buf_fini(&line);
     cb_buf_fini(&list.text);
+    return i;
 }
 
 void jobs_audit(const struct rpc_call *call,
@@ -141,8 +165,8 @@ void jobs_audit(const struct rpc_call *call,
         while (end < n && share_a_line(c, &commands[end])) {
             end++;
         }
-        if (action_of(c) != NULL) {
-            log_run(call, m, c, end - first);
+        while (action_of(c) != NULL && first < end) {
+            first += log_run(call, m, &commands[first], end - first);
         }
     }
 }

@@ -15,8 +15,7 @@ struct jsm_event {
     uint64_t now_ns;
     uint32_t attempt;    /* the job's reserves; of an error, when its worker got the job */
     struct cb_span text; /* of an error; of a put, the name of its schedule */
-    /* As in cb_peer.h: of a reserve or an error, and of a delete by a client that may have held the
-     * job last. */
+    /* As in cb_peer.h: of a reserve or an error, and of a delete by another client. */
     struct cb_span worker, host;
 
     /* The rest is empty for an error that follows the job's end. */

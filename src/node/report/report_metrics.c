@@ -71,9 +71,10 @@ static void write_history(const struct report *r, struct cb_buf *out)
     metrics_counter_of(out, "coolbeans_history_dropped_total",
                        "Steps that the history could not store, and records that it removed early.",
                        counters.dropped);
-    metrics_counter_of(out, "coolbeans_history_restarts_total",
-                       "Times that the history was deleted because of a fault or a full disk.",
-                       counters.restarts);
+    metrics_counter_of(
+        out, "coolbeans_history_restarts_total",
+        "Times that the history was deleted because it was corrupt or foreign, or the queue needed its space.",
+        counters.restarts);
     metrics_counter_of(out, "coolbeans_error_texts_ignored_total",
                        "Error texts from a connection that had not held the job last.",
                        jsm_read_foreign_errors(core_machine(r->core)));

@@ -25,20 +25,19 @@ def it_hangs_or_fills(options):
         (c.data["n1"] / "history").symlink_to(disk.base)
         keep(c, "*", "keep=1h")
         say(f"on a disk that fills: {cycles(c, 12):.0f} ms")
-        check(c.counter("n1", "history_restarts") > 0, "the disk has not filled")
-        until("a new file", 30, lambda: c.counter("n1", "history_file_bytes") > 0)
-        dropped = c.counter("n1", "history_dropped")
+        check(c.counter("n1", "history_dropped") > 0, "the disk has not filled")
+        equal(c.counter("n1", "history_restarts"), 0, "deleted files")
         subprocess.run(["fsfreeze", "--freeze", disk.base], check=True)
         try:
             say(f"on a disk that hangs: {(longest := cycles(c, 6)):.0f} ms")
-            check(longest < 1000 and c.counter("n1", "history_dropped") > dropped, "the history held clients up")
-            check(c.counter("n1", "history_memory_bytes") < 24 * MIB, "its memory is not limited")
+            check(longest < 1000, "the history held clients up")
+            check(c.counter("n1", "history_memory_bytes") < 36 * MIB, "its memory is not limited")
             c.tool("jobs", "--finished", c.via_nodes, code=1)
         finally:
             subprocess.run(["fsfreeze", "--unfreeze", disk.base], check=True)
         with c.client() as client:
             def is_recorded():
-                """The waiting records can fill the disk once more, and a query fails while the history restarts."""
+                """The waiting records can fill the disk once more, and a query fails while the history catches up."""
                 job = run_job(client, b"x")
                 done = c.tool("jobs", "--finished", "-n", 1, "--json", c.via_nodes, code=(0, 1))
                 return done.returncode == 0 and [record["id"] for record in json.loads(done.stdout)["jobs"]] == [job]

@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 import socket
+import time
 
 from cbtest import releases, testing
 from cbtest.beanstalk import Client
@@ -88,7 +89,13 @@ def a_job_is_explained(options):
         equal(ids(c, "--grep", "first try"), [failed], "jobs with an earlier error")
         c.tool("show", failed, "--raw", c.via_proxy, code=1)
 
-        c.tool("policy", "unset", "mail*", c.via_nodes)
+        equal(done["timeline"][-1]["host"], socket.gethostname()[:40], "the deleter's host")
+
+        c.tool("policy", "apply", "-", c.via_nodes, code=1)
+        c.tool("policy", "apply", "-", c.via_nodes, feed=b"mail* keep=30m\nother keep=1h\n")  # no record is so old
+        c.tool("policy", "apply", "-", c.via_nodes, feed=b"mail* keep=30m\n")  # that tube has none
+        equal(len(ids(c)), 5, "finished jobs after a file without the key was refused")
+        check(c.tool("policy", "unset", "mail*", c.via_nodes).stderr, "no warning")
         equal(ids(c), [], "finished jobs without the key")
         until("no file", 30, lambda: not (c.data["n1"] / "history").exists())
 
@@ -177,7 +184,7 @@ def a_broken_file_disturbs_nobody(options):
         keep(c, "*", "keep=1h")
         jobs = [run_job(client, b"a")]
         files = {name: c.data[name] / "history/jobs.db" for name in c.names}
-        until("three files", 30, lambda: all(file.exists() for file in files.values()))
+        until("three files", 30, lambda: all(c.counter(name, "history_file_bytes") for name in files))
         files["n1"].unlink()
         c.stop("n2")
         files["n2"].write_bytes(os.urandom(50_000))
@@ -186,11 +193,66 @@ def a_broken_file_disturbs_nobody(options):
               lambda: all(c.status(name) and c.counter(name, "history_restarts") for name in ("n1", "n2")))
         jobs.append(run_job(client, b"b"))
         c.wait_caught_up()
-        equal(ids(c), jobs[::-1], "the jobs of the member with the longest history")
+        equal(ids(c), jobs[::-1], "the jobs that some member has")
         c.stop("n3")
         c.leader()
         equal(ids(c, "-n", 1), jobs[1:], "the last job of the others")
         check(finished(c)["complete_since_ms"] > 0, "they claim to be complete")
+
+
+def doctor_notes(c):
+    return {(note["check"], note["subject"]) for note in c.tool.json("doctor", c.via_nodes, code=None)["findings"]}
+
+
+def answers_name_what_they_lack(options):
+    c = Cluster(options, "lacks")
+    c.args["n3"] = ["--history-size", 500]
+    with c, c.client() as client:
+        keep(c, "*", "keep=1h")
+        job = run_job(client, b"a")
+        c.wait_caught_up()
+        c.stop("n2")
+        shutil.rmtree(c.data["n2"] / "history")
+        time.sleep(2)  # a head start of a second is none
+        run_job(client, b"b")
+        c.start("n2")
+        c.wait_caught_up()
+        check(("history_stopped", "n3") in doctor_notes(c), "doctor does not name the history that is off")
+        until("a note of the only copy", 30, lambda: ("history_single_copy", "n1") in doctor_notes(c))
+
+        c.signal("n2", signal.SIGSTOP)
+        c.leader()
+        found = finished(c, "--timeout", "60s")
+        check(found["history_recording"] and job in [job["id"] for job in found["jobs"]], f"beside a frozen member: {found}")
+        equal([name in found["history_problems"] for name in c.names], [False, True, True], "the members that are named")
+        c.signal("n2", signal.SIGCONT)
+
+        c.stop("n1")
+        shutil.rmtree(c.data["n2"] / "history", ignore_errors=True)
+        c.stop("n2")
+        check(not finished(c)["history_recording"], "a history that is off counts as complete")
+
+
+def a_burst_and_a_stop_drop_nothing(options):
+    count = 60_000
+    with Cluster(options, "burst", nodes=1) as c, c.client() as client:
+        keep(c, "*", "keep=1h")
+        since = finished(c)["complete_since_ms"]
+        for _ in range(count // 2000):
+            last = max(int(words[1]) for words, _ in client.pipelined([b"put 0 3600 60 100\r\n" + bytes(100)] * 2000))
+            show(c, last)  # the history has stored them
+        keep(c, "other", "keep=1h")
+        equal(client.kick(count), count, "kicked jobs")
+        until("the last kick", 60, lambda: len(show(c, last)["timeline"]) == 2)
+        list(client.pipelined(b"delete %d" % (last - n) for n in range(2000)))
+        equal(c.counter("n1", "history_dropped"), 0, "dropped steps")
+        c.stop("n1")
+        c.start("n1")
+        c.leader()
+        found = until("the list", 30, lambda: c.tool("jobs", "--finished", c.via_nodes, code=None).returncode == 0
+                      and finished(c, "--limit", 0))
+        equal([len(job["timeline"]) for job in found["jobs"]], [3] * 2000, "the steps")
+        check(found["complete_since_ms"] < since + 500, "the history is no longer complete")
 
 
 def bury_job(client, body):
@@ -221,7 +283,7 @@ def lose_jobs_but_not_their_records(c):
     return jobs
 
 
-def check_only_new_records(c, lost):
+def check_only_new_records(c, lost, restarted):
     """Makes two new jobs with other ends, and returns their ids. No reply may contain a part of a lost job."""
     def check_replies():
         questions = [("show", job) for job in lost] + [("jobs", "--finished"), ("jobs", "--failed")]
@@ -234,7 +296,7 @@ def check_only_new_records(c, lost):
         job = run_job(client, b"new")
         c.wait_caught_up()
         done = c.tool("show", job, "--json", c.via_proxy, code=(0, 1))
-        return done.returncode == 0 and all(c.counter(name, "history_restarts") for name in c.names)
+        return done.returncode == 0 and all(c.counter(name, "history_restarts") for name in restarted)
 
     with c.client() as client:
         check_replies()
@@ -251,7 +313,7 @@ def check_only_new_records(c, lost):
 def a_reset_cluster_shows_no_lost_job(options):
     with Cluster(options, "reset") as c:
         lost = lose_jobs_but_not_their_records(c)
-        equal(check_only_new_records(c.start_all(), lost), lost[:2], "the ids that were issued again")
+        equal(check_only_new_records(c.start_all(), lost, c.names), lost[:2], "the ids that were issued again")
 
 
 def a_recovered_cluster_shows_no_lost_job(options):
@@ -260,7 +322,8 @@ def a_recovered_cluster_shows_no_lost_job(options):
         c.tool("recover", "--data-dir", c.data["n1"], "--yes")
         c.forget("n2")
         c.forget("n3")
-        check_only_new_records(c.start_all(), lost)
+        check_only_new_records(c.start_all(), lost, [])
+        equal(len(list(c.data["n1"].glob("*/history/jobs.db"))), 1, "histories with the old data")
 
 
 def an_older_cluster_drops_errors(options):
@@ -280,4 +343,4 @@ if __name__ == "__main__":
     testing.main([an_error_belongs_to_its_attempt, a_job_is_explained,
                   errors_never_fail_a_worker, it_survives_failures, a_broken_file_disturbs_nobody,
                   a_reset_cluster_shows_no_lost_job, a_recovered_cluster_shows_no_lost_job,
-                  an_older_cluster_drops_errors])
+                  an_older_cluster_drops_errors, answers_name_what_they_lack, a_burst_and_a_stop_drop_nothing])

@@ -203,7 +203,7 @@ static void add_record(void *jobs, const struct wire_record *r)
 json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_history *h = ctl_queue_history(q);
-    const struct wire_history_page *page = ctl_history_page(h);
+    const struct ctl_coverage *coverage = ctl_history_coverage(h);
     const struct ctl_filter filter = dashboard_filter(a);
     struct ctl_history_listing l = {.query.from = a->from,
                                     .filter = &filter,
@@ -211,12 +211,12 @@ json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args 
                                     .until_ns = q->list_until_ns};
     json_t *jobs = json_array();
     (void)snprintf(l.query.tube, sizeof(l.query.tube), "%s", a->tube);
-    json_t *answer =
-        ctl_history_list(h, &l, add_record, jobs, q->error)
-            ? json_pack("{s:O,s:I,s:I,s:I}", "jobs", jobs, "next", (json_int_t)l.query.from,
-                        "complete_since_ms", (json_int_t)page->complete_since_ms, "kept_ms",
-                        (json_int_t)page->kept_ms)
-            : NULL;
+    json_t *answer = NULL;
+    if (ctl_history_list(h, &l, add_record, jobs, q->error)) {
+        answer = json_pack("{s:O,s:I,s:I}", "jobs", jobs, "next", (json_int_t)l.query.from,
+                           "kept_ms", (json_int_t)coverage->kept_ms);
+        ctl_record_json_coverage(answer, coverage);
+    }
     json_decref(jobs);
     return answer;
 }
@@ -251,17 +251,14 @@ static json_t *existing_json(struct ctl_job *job, const struct wire_record *r)
 json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_history *h = ctl_queue_history(q);
-    const struct wire_record *r;
     struct ctl_job job;
     bool exists = q->access->read(q, a->id, true, &job);
     if (exists ? !ctl_queue_holder(q, &job) : !q->is_missing) {
         return NULL;
     }
-    bool has_history = ctl_history_find(h, a->id, &r);
+    const struct wire_record *r = ctl_history_find(h, a->id, !exists);
     if (!exists && (r == NULL || r->position == 0)) {
-        cb_buf_append_str(q->error,
-                          has_history ? "; the history of tubes with 'keep' does not have it either"
-                                      : "");
+        ctl_record_explain_absence(q->error, a->id, ctl_history_coverage(h));
         return NULL;
     }
     cb_buf_clear(q->error);
@@ -269,7 +266,7 @@ json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a)
                             : with_body(ctl_record_json(r, BODY_BYTES), r->body, r->size);
     if (r != NULL) {
         ctl_json_set(answer, "may_lack_steps",
-                     json_boolean(r->put_ms < ctl_history_page(h)->complete_since_ms));
+                     json_boolean(r->put_ms < ctl_history_coverage(h)->since_ms));
     }
     return answer;
 }

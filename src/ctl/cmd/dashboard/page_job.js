@@ -65,6 +65,7 @@ function drawFacts(job) {
 
 function describeStep({ step, description, attempt, host, worker, tube, schedule }) {
   if (step === "reserved" || step === "error") return `${description}, attempt ${attempt}, on ${visible(host ?? worker) || "an unknown host"}`;
+  if (step === "deleted-by-other" && (host ?? worker)) return `${description}, on ${visible(host ?? worker)}`;
   return `${description}${tube ? ` to ${tube}` : schedule ? ` by the schedule ${schedule}` : ""}`;
 }
 

@@ -39,10 +39,11 @@ async function drawUnfinished() {
 // Under traffic, rows would move too fast to be read or clicked.
 const list = new JobList("finished-", drawRow, { request: "finished", isStill: true, onSearch: drawUnfinished });
 
-function describeHistory({ jobs, kept_ms, complete_since_ms: since }, namespace) {
+function describeHistory({ jobs, kept_ms, complete_since_ms: since, history_recording: isRecording, history_problems: problems }, namespace) {
   const advice = `To record a tube's jobs, run: coolbeans policy set '${view.tube || "TUBE"}' keep=24h${namespace ? ` --namespace '${namespace}'` : ""}`;
   if (view.tube && !kept_ms) return `This tube has no history. ${advice}`;
-  const complete = `is complete since ${since ? timeOfDay(since + 999) : "the cluster's start"}.`;
+  const state = isRecording ? `is complete since ${since ? timeOfDay(since + 999) : "the cluster's start"}` : "records nothing now";
+  const complete = `${state}${problems ? ` (${problems})` : ""}.`;
   if (view.tube) return `The history ${complete}`;
   return `For tubes with the policy 'keep', the history ${complete}${jobs.length || view.grep ? "" : ` ${advice}`}`;
 }

@@ -11,6 +11,7 @@
 #include "ctl/client/ctl_policies.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/ctl_targets.h"
+#include "ctl/jobs/ctl_history.h"
 #include "ctl/jobs/ctl_tubes.h"
 #include "ctl/jobs/ctl_usage.h"
 
@@ -46,6 +47,7 @@ struct doctor_facts {
     uint64_t forgotten_puts;      /* by all policies together */
     bool is_forgetting;           /* that number rose while it was watched */
     struct ctl_largest largest;
+    struct ctl_history_survey history; /* empty unless the caller fills it */
 };
 
 /* `given_nodes` is the value of --nodes, or NULL. */

@@ -482,6 +482,18 @@ static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
     judge_certificate(v, p->certificate_expires_s, p->certificate_renew_by_s);
 }
 
+static void judge_history(const struct visit *v, const struct ctl_history_survey *h)
+{
+    for (const struct ctl_history_state *m = h->members; m < h->members + h->n; m++) {
+        if (m->trouble[0] != '\0' && strcmp(m->name, v->subject) == 0) {
+            found(v, &check_history_stopped, "it records no history of jobs: %s", m->trouble);
+        }
+    }
+    if (h->sole_holder[0] != '\0' && strcmp(h->sole_holder, v->subject) == 0) {
+        found(v, &check_history_single_copy, "only this member has the history %s", h->sole_period);
+    }
+}
+
 void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
 {
     const struct ctl_status *s = &f->status;
@@ -500,6 +512,7 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
         v.advice = ctl_repair_subject(s, &s->members[i]);
         v.advice.name = v.subject;
         judge_member(&v, &s->members[i], &f->members[i]);
+        judge_history(&v, &f->history);
     }
     for (unsigned i = 0; i < s->n_strangers; i++) {
         v.subject = s->strangers[i].grpc;

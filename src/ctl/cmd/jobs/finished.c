@@ -47,16 +47,6 @@ bool finished_read_time(const char *text, uint64_t *ms, struct cb_buf *error)
     return true;
 }
 
-static void describe_completeness(struct cb_buf *out, const struct wire_history_page *page)
-{
-    cb_buf_append_str(out, "is complete since ");
-    if (page->complete_since_ms != 0) {
-        ctl_record_print_time(out, page->complete_since_ms + 999);
-    } else {
-        cb_buf_append_str(out, "the cluster's start");
-    }
-}
-
 /* ---- jobs --finished ---- */
 
 struct rows {
@@ -102,12 +92,12 @@ static void print_record(void *data, const struct wire_record *r)
 
 static void print_notes(struct cli *cli,
                         const struct wire_history_query *query,
-                        const struct wire_history_page *page)
+                        const struct ctl_coverage *coverage)
 {
     struct cb_buf note = CB_BUF_NULL;
     cb_buf_append_str(&note, query->tube[0] != '\0' ? "The history "
                                                     : "For tubes with 'keep', the history ");
-    describe_completeness(&note, page);
+    ctl_record_print_coverage(&note, coverage);
     cli_flush(cli);
     fprintf(stderr, "%.*s.\n", CTL_TEXT(cb_buf_span(&note)));
     if (query->from != 0) {
@@ -122,24 +112,30 @@ bool finished_list(struct cli *cli,
                    size_t body_bytes)
 {
     struct ctl_history *h = ctl_queue_history(q);
-    const struct wire_history_page *page = ctl_history_page(h);
+    const struct ctl_coverage *coverage = ctl_history_coverage(h);
     struct rows rows = {.cli = cli, .table.align = "><<<><", .body_bytes = body_bytes};
     cb_buf_append_str(&rows.table.rows,
                       cli->json ? "" : "ID\tTUBE\tENDED\tEND\tRESERVES\tERROR\tJOB\n");
     bool ok = ctl_history_list(h, l, print_record, &rows, &cli->error);
     /* An empty list would say that no job has finished. */
-    if (ok && l->query.tube[0] != '\0' && page->kept_ms == 0) {
+    if (ok && l->query.tube[0] != '\0' && coverage->kept_ms == 0) {
         cb_buf_printf(&cli->error,
                       "%s has no history; to start one, run: coolbeans policy set '%s' keep=24h%s",
                       l->query.tube, l->query.tube, ctl_text_namespace_flag());
         ok = false;
     }
     if (ok && cli->json) {
-        cb_buf_printf(&cli->out, "%s],\"next\":%" PRIu64 ",\"complete_since_ms\":%" PRIu64 "}\n",
-                      rows.n > 0 ? "" : "{\"jobs\":[", l->query.from, page->complete_since_ms);
+        json_t *rest = ctl_json_count("next", l->query.from);
+        struct cb_buf text = CB_BUF_NULL;
+        ctl_record_json_coverage(rest, coverage);
+        cli_json_append(&text, rest);
+        cb_buf_consume(&text, strlen("{"));
+        cb_buf_printf(&cli->out, "%s],%.*s\n", rows.n > 0 ? "" : "{\"jobs\":[",
+                      CTL_TEXT(cb_buf_span(&text)));
+        cb_buf_fini(&text);
     } else if (ok) {
         cli_table_flush(&rows.table, &cli->out);
-        print_notes(cli, &l->query, page);
+        print_notes(cli, &l->query, coverage);
     }
     cb_buf_fini(&rows.table.rows);
     return ok;
@@ -147,22 +143,21 @@ bool finished_list(struct cli *cli,
 
 /* ---- show ---- */
 
-static void print_timeline(struct cb_buf *out,
-                           const struct wire_record *r,
-                           const struct wire_history_page *page)
+static void
+print_timeline(struct cb_buf *out, const struct wire_record *r, const struct ctl_coverage *coverage)
 {
     ctl_record_print_steps(out, r);
-    if (r->put_ms < page->complete_since_ms) {
-        cb_buf_append_str(out, "(steps may be missing: the history ");
-        describe_completeness(out, page);
-        cb_buf_append_str(out, ")\n");
+    if (r->put_ms < coverage->since_ms || cb_buf_len(&coverage->problems) > 0) {
+        cb_buf_printf(out, "%sThe history ",
+                      r->put_ms < coverage->since_ms ? "Steps may be missing. " : "");
+        ctl_record_print_coverage(out, coverage);
+        cb_buf_append_str(out, ".\n");
     }
     cb_buf_append_str(out, "\n");
 }
 
-static void print_finished(struct cb_buf *out,
-                           const struct wire_record *r,
-                           const struct wire_history_page *page)
+static void
+print_finished(struct cb_buf *out, const struct wire_record *r, const struct ctl_coverage *coverage)
 {
     cb_buf_printf(out, "id        %" PRIu64 "\ntube      ", r->id);
     ctl_text_escape(out, r->tube, SIZE_MAX);
@@ -178,22 +173,17 @@ static void print_finished(struct cb_buf *out,
         cb_buf_printf(out, ", of which the history has %zu", r->body.len);
     }
     cb_buf_append_str(out, "\n\n");
-    print_timeline(out, r, page);
+    print_timeline(out, r, coverage);
     ctl_text_escape_lines(out, ctl_text_whole_characters(r->body, r->size));
     cb_buf_append_str(out, "\n");
 }
 
 bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_raw)
 {
-    const struct wire_record *r;
-    if (!ctl_history_find(ctl_queue_history(q), id, &r)) {
-        return false;
-    }
-    const struct wire_history_page *page = ctl_history_page(ctl_queue_history(q));
+    const struct wire_record *r = ctl_history_find(ctl_queue_history(q), id, true);
+    const struct ctl_coverage *coverage = ctl_history_coverage(ctl_queue_history(q));
     if (r == NULL || r->position == 0) {
-        cb_buf_append_str(&cli->error,
-                          "; the history of tubes with 'keep' does not have it either, and ");
-        describe_completeness(&cli->error, page);
+        ctl_record_explain_absence(&cli->error, id, coverage);
         return false;
     }
     cb_buf_clear(&cli->error);
@@ -207,25 +197,29 @@ bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_ra
         cb_buf_append(&cli->out, r->body.ptr, r->body.len);
     } else if (cli->json) {
         json_t *object = ctl_record_json(r, SIZE_MAX);
-        ctl_json_set_number(object, "complete_since_ms", page->complete_since_ms);
+        ctl_record_json_coverage(object, coverage);
         cli_print_json(cli, object);
     } else {
-        print_finished(&cli->out, r, page);
+        print_finished(&cli->out, r, coverage);
     }
     return true;
 }
 
 void finished_add_timeline(struct cli *cli, struct ctl_queue *q, uint64_t id, json_t *object)
 {
-    const struct wire_record *r;
-    if (!ctl_history_find(ctl_queue_history(q), id, &r) || r == NULL) {
+    const struct wire_record *r = ctl_history_find(ctl_queue_history(q), id, false);
+    const struct ctl_coverage *coverage = ctl_history_coverage(ctl_queue_history(q));
+    if (coverage->exists && !coverage->is_readable) {
+        fprintf(stderr, "Note: cannot read the job's steps and error texts (%.*s).\n",
+                CTL_TEXT(cb_buf_span(&coverage->problems)));
+    }
+    if (r == NULL) {
         return;
     }
-    const struct wire_history_page *page = ctl_history_page(ctl_queue_history(q));
     if (object != NULL) {
         ctl_record_json_steps(object, r);
-        ctl_json_set_number(object, "complete_since_ms", page->complete_since_ms);
+        ctl_record_json_coverage(object, coverage);
     } else {
-        print_timeline(&cli->out, r, page);
+        print_timeline(&cli->out, r, coverage);
     }
 }

@@ -18,7 +18,7 @@ CB_MUST_USE bool finished_list(struct cli *cli,
 /* Prints a job that no longer exists. Otherwise it completes the error that says so. */
 CB_MUST_USE bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_raw);
 /* Adds the timeline of a job that exists to `object`, or to the output if that is NULL. A job
- * without a record, or a history that cannot be read, adds nothing. */
+ * without a record adds nothing. */
 void finished_add_timeline(struct cli *cli, struct ctl_queue *q, uint64_t id, json_t *object);
 
 #endif

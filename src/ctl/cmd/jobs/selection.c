@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_record.h"
 
 bool selection_parse(const struct selection_options *o,
                      struct ctl_filter *out,
@@ -49,10 +50,13 @@ bool selection_note_ungrouped(struct ctl_queue *q,
 void selection_note_unsearched(const struct ctl_queue *q)
 {
     if (q->unsearched > 0) {
+        struct cb_buf text = CB_BUF_NULL;
+        ctl_record_print_coverage(&text, ctl_history_coverage(q->history));
         fprintf(stderr,
-                "Note: %" PRIu64 " other job%s failed while the history was incomplete, so --grep "
-                "could not search any error text there.\n",
-                q->unsearched, ctl_text_plural(q->unsearched));
+                "Note: --grep could not search the error texts of %" PRIu64
+                " other failed job%s. The history %.*s.\n",
+                q->unsearched, ctl_text_plural(q->unsearched), CTL_TEXT(cb_buf_span(&text)));
+        cb_buf_fini(&text);
     }
 }
 

@@ -4,6 +4,7 @@
 #include "ctl/cli/cli_table.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/members/ctl_operate.h"
+#include "ctl/jobs/ctl_history.h"
 
 #define EXITS "\nExit status: 0 done, 1 refused or failed, 4 outcome unknown."
 
@@ -89,11 +90,26 @@ const struct cli_command cmd_member_list = {
     .run = run_list,
 };
 
-/* `question` is NULL for a change that needs no confirmation. */
+static void note_lost_history(const struct ctl_targets *t, const char *name)
+{
+    struct ctl_history_survey history;
+    ctl_history_survey(t, &history);
+    if (strcmp(history.sole_holder, name) == 0 && name[0] != '\0') {
+        fprintf(stderr,
+                "Note: only %s has the history of jobs %s, with its error texts. No other member "
+                "gets a copy; 'coolbeans doctor' shows how to save it.\n",
+                name, history.sole_period);
+    }
+}
+
+/* `question` is NULL unless the change removes a member. */
 static enum cli_exit change(struct cli *cli, ctl_operate_fn operate, const char *question)
 {
     struct ctl_operate_options *o = cli->options;
     const struct ctl_targets *t = ctl_resolve(cli);
+    if (t != NULL && question != NULL) {
+        note_lost_history(t, cli->operands[0]);
+    }
     if (t == NULL || (question != NULL && !cli_confirm(cli, CLI_ASK_IF_INTERACTIVE, question))) {
         return CLI_FAILED;
     }

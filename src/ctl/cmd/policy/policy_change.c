@@ -12,6 +12,7 @@
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_namespaces.h"
 #include "ctl/jobs/ctl_overdue.h"
+#include "ctl/jobs/history_loss.h"
 
 #define FILE_SIZE_MAX (16 * CB_MIB)
 
@@ -229,13 +230,19 @@ static bool approve(void *data, const struct cb_policies *before, const struct c
                                     level > first_level ? ctl_policies_newer(level)
                                                         : "setting policies") &&
               find_losses(r, before, after, &losses);
+    /* Whoever names a key means it, but a file can lack one by mistake. */
+    enum cli_prompt prompt =
+        r->is_apply || cb_buf_len(&losses) > 0 ? CLI_ASK : CLI_ASK_IF_INTERACTIVE;
+    if (ok) {
+        history_loss_describe(r->queue, before, after, &losses);
+    }
     if (ok && cb_buf_len(&losses) > 0) {
         if (!r->cli->yes && !r->is_dry) {
             visit_differences(&r->change, append_difference, &differences);
         }
         fprintf(stderr, "%.*s%.*s", CTL_TEXT(cb_buf_span(&differences)),
                 CTL_TEXT(cb_buf_span(&losses)));
-        ok = r->is_dry || cli_confirm(r->cli, CLI_ASK, "Continue?");
+        ok = r->is_dry || cli_confirm(r->cli, prompt, "Continue?");
     }
     cb_buf_fini(&losses);
     cb_buf_fini(&differences);
@@ -296,7 +303,8 @@ static const char set_description[] =
     "A TIME is whole seconds, such as 30s, 5m, 1h30m or 7d. A SIZE is bytes, such as 64k or 1.5g. "
     "A PATH selects one field, such as user.id, items[0].id or /user/id.\n\n"
     "If the change would delete existing jobs at once, the command counts them and prompts for "
-    "confirmation. It prints a warning for keys that cannot work together.\n\n"
+    "confirmation. If it would only remove records from the history, it prompts on a terminal, "
+    "and otherwise warns. It prints a warning for keys that cannot work together.\n\n"
     "Keys:"
 #include "common/base/cb_policy.def"
     ;
@@ -365,7 +373,8 @@ const struct cli_command cmd_policy_unset = {
     .summary = "remove a policy or some of its keys",
     .description = "Removes keys from the policy for exactly this PATTERN, or without KEY the "
                    "whole policy. Less specific patterns then apply again. If that would delete "
-                   "existing jobs at once, the command counts them and prompts for confirmation.",
+                   "existing jobs at once, the command counts them and prompts for confirmation. "
+                   "For records of the history, it does as 'policy set' does.",
     .examples = "coolbeans policy unset reindex rate\n"
                 "coolbeans policy unset 'mail*'",
     .effect = CLI_CHANGES,
@@ -421,7 +430,8 @@ const struct cli_command cmd_policy_apply = {
         "Replaces all policies by those of FILE in one step, and prints the differences. Each line "
         "has a pattern and its KEY=VALUE settings, as for 'policy set'; # starts a comment. A FILE "
         "of - is standard input. A mistake in FILE changes nothing. The command prompts for "
-        "confirmation if it would delete jobs at once, or remove the policies of a namespace "
+        "confirmation if it would delete jobs or records of the history at once, or remove the "
+        "policies of a namespace "
         "that FILE does not mention.",
     .examples = "coolbeans policy apply policies.txt --dry-run\n"
                 "coolbeans policy apply policies.txt",

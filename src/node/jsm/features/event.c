@@ -140,15 +140,16 @@ void jsm_event_conn_deleting(const struct jsm_conn *c, const struct jsm_job *j)
 
 void jsm_event_job_deleted(const struct jsm_job *j, enum jsm_transition why)
 {
-    const struct jsm_listener *l = j->tube->machine->listener;
+    struct jsm_listener *l = j->tube->machine->listener;
+    /* A connection remembers only its latest job, and not after a load. The job's record can still
+     * find that the deleter was its worker. */
     if (why == JSM_BY_DELETE && l->is_deleter_worker) {
         report(j, CB_STEP_DELETED, NULL);
-        return;
+    } else {
+        report(j, (enum cb_step)ending_steps[why],
+               ending_steps[why] == CB_STEP_DELETED_BY_OTHER ? l->deleter : NULL);
     }
-    /* A connection remembers only its latest job, and not after a load. The job's record
-     * decides. */
-    bool is_unknown = why == JSM_BY_DELETE && l->deleter->is_worker;
-    report(j, (enum cb_step)ending_steps[why], is_unknown ? l->deleter : NULL);
+    l->deleter = NULL;
 }
 
 void jsm_event_error(const struct jsm_conn *c, const struct cb_command *cmd)

@@ -218,6 +218,29 @@ static void compaction_must_be_worth_its_writes(void **state)
     assert_true(budget_compaction_space(&d) <= d.fs_free);
 }
 
+static bool history_yields(uint64_t free_mib, uint64_t file_mib, uint64_t waste_mib)
+{
+    const struct budget_disk d = {.reserve = MIB(256),
+                                  .fs_free = MIB(free_mib),
+                                  .map_free = BUDGET_UNLIMITED,
+                                  .db_live = MIB(500),
+                                  .db_file = MIB(500 + waste_mib)};
+    return budget_history(&d, MIB(file_mib), false).must_yield;
+}
+
+static void the_history_yields_only_where_that_helps(void **state)
+{
+    (void)state;
+    assert_false(history_yields(300, 8, 0));
+    assert_true(history_yields(280, 8, 0));
+    assert_false(history_yields(280, 1, 0));
+    assert_true(history_yields(250, 8, 0));
+    assert_false(history_yields(200, 8, 0)); /* puts are refused either way */
+    assert_false(history_yields(620, 8, 0));
+    assert_true(history_yields(620, 8, 2000)); /* the compaction needs 626 MiB */
+    assert_false(history_yields(600, 8, 2000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +256,7 @@ int main(void)
         cmocka_unit_test(scattered_deletes_fit_into_the_reserve),
         cmocka_unit_test(a_copy_may_not_use_up_the_reserve),
         cmocka_unit_test(compaction_must_be_worth_its_writes),
+        cmocka_unit_test(the_history_yields_only_where_that_helps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <cmocka.h>
+#include <sqlite3.h>
 
 #include "common/base/cb_rng.h"
 #include "common/sys/cb_file.h"
@@ -29,9 +30,13 @@ static void set_keep(uint64_t seconds)
 {
     const struct cb_policy p = {.pattern = cb_span_str("t*"),
                                 .values[CB_POLICY_KEEP] = {.is_set = true, .n = seconds}};
-    cb_buf_clear(&r->task.policies);
-    cb_policy_encode(&r->task.policies, &p);
-    r->task.has_policies = true;
+    struct cb_buf bytes = CB_BUF_NULL;
+    struct cb_policies set = {0};
+    cb_policy_encode(&bytes, &p);
+    assert_int_equal(cb_policies_decode(&set, cb_buf_span(&bytes)), CB_POLICIES_OK);
+    r->task.has_keeps |= history_keeps_change(&r->task.keeps, &set, r->last.stamp_ns / 1000);
+    cb_policies_fini(&set);
+    cb_buf_fini(&bytes);
 }
 
 static void run(void)
@@ -39,7 +44,7 @@ static void run(void)
     r->task.now_ms = r->last.stamp_ns / CB_NS_PER_MS;
     history_store_run(r->store, &r->task);
     r->task.from = r->last;
-    r->task.has_policies = false;
+    r->task.has_keeps = false;
     r->task.n_ids = 0; /* all jobs still exist */
     cb_buf_clear(&r->task.batch);
 }
@@ -56,13 +61,13 @@ static void restart_at(uint64_t index)
     history_store_destroy(r->store);
     r->store = history_store_create(r->dir);
     r->task.from = r->last = mark_at(index);
-    r->task.has_policies = true;
+    r->task.has_keeps = true;
 }
 
 static void end_entry(void)
 {
     r->last = mark_at(r->last.index + 1);
-    history_batch_add_mark(&r->task.batch, r->last);
+    history_batch_add_mark(&r->task.batch, r->last, false);
 }
 
 static void add(struct jsm_event e)
@@ -99,10 +104,10 @@ static bool ask(struct history_question *q)
     run();
     r->task.question = NULL;
     wire_history_page_fini(&r->page);
-    assert_true(!q->is_answered ||
+    assert_true(q->failure[0] != '\0' ||
                 wire_history_page_decode(&r->page, cb_buf_span(&q->page)) == WIRE_OK);
     cb_buf_fini(&q->page);
-    return q->is_answered;
+    return q->failure[0] == '\0';
 }
 
 static uint32_t list(void)
@@ -136,7 +141,7 @@ static int teardown(CB_UNUSED void **state)
 {
     history_store_destroy(r->store);
     cb_buf_fini(&r->task.batch);
-    cb_buf_fini(&r->task.policies);
+    history_keeps_fini(&r->task.keeps);
     wire_history_page_fini(&r->page);
     (void)unlink(r->file);
     (void)rmdir(r->folder);
@@ -318,9 +323,93 @@ static void at_its_size_the_oldest_finished_jobs_go(CB_UNUSED void **state)
     uint64_t first_id = (r->page.complete_since_ms + 999) / 1000 / 2;
     assert_true(first_id > 2 && r->task.counters.restarts == 0);
     assert_int_equal(look_up(first_id + 1, false), 2);
-    r->task.bytes_max = 0;
+    r->task.mode = HISTORY_YIELD;
     run();
     assert_int_not_equal(access(r->file, F_OK), 0);
+}
+
+static void a_lower_limit_trims_in_small_steps(CB_UNUSED void **state)
+{
+    static char body[CB_HISTORY_TEXT_MAX];
+    memset(body, 'x', sizeof(body) - 1);
+    set_keep(100000);
+    for (uint64_t id = 1; id <= 6000; id++) {
+        finish_job(id, body);
+        if (id % 200 == 0) {
+            run();
+        }
+    }
+    uint64_t before = r->task.counters.file_bytes;
+    r->task.bytes_max = 0;
+    r->task.mode = HISTORY_OFF;
+    do {
+        run();
+        assert_true(r->task.counters.file_bytes < before + 8 * CB_MIB);
+    } while (r->task.is_behind);
+    assert_true(before > 3 * HISTORY_BYTES_MIN && r->task.counters.file_bytes <= HISTORY_BYTES_MIN);
+    assert_int_equal(look_up(6000, false), 2);
+    assert_true(r->page.trouble[0] != '\0');
+    assert_true(r->page.complete_since_ms > r->task.now_ms);
+}
+
+static void a_reader_or_a_later_version_deletes_nothing(CB_UNUSED void **state)
+{
+    sqlite3 *reader;
+    finish_job(1, "a");
+    run();
+    restart_at(r->last.index);
+    assert_int_equal(sqlite3_open(r->file, &reader), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(reader, "PRAGMA user_version = 2", NULL, NULL, NULL), SQLITE_OK);
+    finish_job(2, "b");
+    assert_false(ask(&(struct history_question){0}));
+    assert_int_equal(sqlite3_close(reader), SQLITE_OK);
+    assert_false(ask(&(struct history_question){0}));
+    assert_int_equal(sqlite3_open(r->file, &reader), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(reader, "PRAGMA user_version = 1", NULL, NULL, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_close(reader), SQLITE_OK);
+    for (unsigned i = 0; i < 6; i++) { /* it retries after five seconds */
+        end_entry();
+    }
+    run();
+    finish_job(3, "c");
+    assert_int_equal(list(), 2);
+    assert_in_range(r->page.complete_since_ms, 4001, 10001);
+}
+
+static void a_step_of_the_clock_moves_no_record(CB_UNUSED void **state)
+{
+    r->task.is_wall_agreed = true;
+    r->task.to_wall_ms = 500000;
+    finish_job(1, "a");
+    run();
+    r->task.to_wall_ms = 100000;
+    finish_job(2, "b");
+    run();
+    restart_at(r->last.index);
+    r->task.is_wall_agreed = false;
+    r->task.to_wall_ms = 0;
+    finish_job(3, "c");
+    assert_int_equal(list(), 3);
+    assert_int_equal(r->page.records[2].steps[1].at_ms, 502000);
+    assert_int_equal(r->page.records[1].steps[1].at_ms, 104000);
+    assert_int_equal(r->page.records[0].steps[1].at_ms, 106000);
+    assert_true(ask(
+        &(struct history_question){.query = {.until_ms = 104000, .since_ms = 104000, .limit = 9}}));
+    assert_int_equal(r->page.records[0].id, 2);
+}
+
+static void a_team_reads_only_its_own_records(CB_UNUSED void **state)
+{
+    struct jsm_event e = event(1, CB_STEP_DELETED, "older than its namespace");
+    e.tube = e.kept_in = cb_span_str("team/a");
+    set_keep(1000000);
+    add(e);
+    for (uint64_t id = 2; id <= 40000; id++) { /* more than one page searches */
+        step(id, CB_STEP_DELETED);
+    }
+    assert_true(ask(&(struct history_question){.ns = "team", .query.limit = 9}));
+    assert_int_equal(r->page.n_records, 1);
+    assert_int_equal(r->page.next, 0);
 }
 
 static void at_its_size_waiting_jobs_go_before_errors(CB_UNUSED void **state)
@@ -424,25 +513,43 @@ static void a_corrupt_file_is_replaced(CB_UNUSED void **state)
     assert_int_equal(list(), 1);
 }
 
-/* To make the example again, run this with CB_STORE_EXAMPLE=1. */
-static void a_file_of_version_1_opens(CB_UNUSED void **state)
+static void copy_file(const char *from, const char *to)
 {
     struct cb_buf bytes = CB_BUF_NULL;
-    bool makes = getenv("CB_STORE_EXAMPLE") != NULL;
+    assert_int_equal(cb_file_read(from, CB_MIB, &bytes), 0);
+    FILE *file = fopen(to, "w");
+    assert_true(file != NULL && fwrite(bytes.base, cb_buf_len(&bytes), 1, file) == 1 &&
+                fclose(file) == 0);
+    cb_buf_fini(&bytes);
+}
+
+static void check_example(const char *path, bool makes, uint64_t end_ms)
+{
+    r->task.is_wall_agreed = makes;
+    r->task.to_wall_ms = makes ? 500000 : 0;
     finish_job(1, makes ? "stored" : "overwritten");
     step(2, CB_STEP_PUT);
     add(event(2, CB_STEP_ERROR, "boom"));
     run();
     restart_at(r->last.index);
-    assert_int_equal(cb_file_read(makes ? r->file : STORED "/version-1.db", CB_MIB, &bytes), 0);
-    FILE *file = fopen(makes ? STORED "/version-1.db" : r->file, "w");
-    assert_true(file != NULL && fwrite(bytes.base, cb_buf_len(&bytes), 1, file) == 1 &&
-                fclose(file) == 0);
-    cb_buf_fini(&bytes);
+    copy_file(makes ? r->file : path, makes ? path : r->file);
     assert_int_equal(list(), 1);
     assert_true(cb_span_eq(r->page.records[0].body, cb_span_str("stored")));
+    assert_int_equal(r->page.records[0].steps[1].at_ms, end_ms);
+    assert_int_equal(r->page.complete_since_ms, 0);
     assert_int_equal(look_up(2, true), 2);
     assert_true(cb_span_eq(r->page.records[0].steps[1].text, cb_span_str("boom")));
+}
+
+static void a_file_of_0_5_opens(CB_UNUSED void **state)
+{
+    check_example(STORED "/version-1.db", false, 2000);
+}
+
+/* To make the example again, run this with CB_STORE_EXAMPLE=1. */
+static void a_file_of_0_6_opens(CB_UNUSED void **state)
+{
+    check_example(STORED "/version-1-with-clock.db", getenv("CB_STORE_EXAMPLE") != NULL, 502000);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -464,7 +571,12 @@ int main(void)
         TEST(at_its_size_waiting_jobs_go_before_errors),
         TEST(at_its_size_only_the_largest_namespace_loses_records),
         TEST(a_corrupt_file_is_replaced),
-        TEST(a_file_of_version_1_opens),
+        TEST(a_lower_limit_trims_in_small_steps),
+        TEST(a_reader_or_a_later_version_deletes_nothing),
+        TEST(a_step_of_the_clock_moves_no_record),
+        TEST(a_team_reads_only_its_own_records),
+        TEST(a_file_of_0_5_opens),
+        TEST(a_file_of_0_6_opens),
     };
     cb_log_set_level(CB_LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

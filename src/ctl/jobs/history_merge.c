@@ -1,0 +1,86 @@
+#include "ctl/jobs/history_merge.h"
+
+#include "common/base/cb_math.h"
+#include "ctl/jobs/ctl_record.h"
+
+/* Members convert the cluster's clock by themselves, and so differ on the time of one step. */
+#define SAME_TIME_MS 500
+
+static int rank_of_end(const struct wire_record *r)
+{
+    const struct wire_step *end = ctl_record_end(r);
+    return end == NULL ? 0 : end->kind == CB_STEP_MISSED_END ? 1 : 2;
+}
+
+static bool is_better(const struct wire_record *a, const struct wire_record *b)
+{
+    uint64_t steps_of_a = a->n_steps + a->steps_dropped;
+    uint64_t steps_of_b = b->n_steps + b->steps_dropped;
+    return rank_of_end(a) != rank_of_end(b) ? rank_of_end(a) > rank_of_end(b)
+           : steps_of_a != steps_of_b       ? steps_of_a > steps_of_b
+                                            : a->position < b->position;
+}
+
+const struct wire_record *history_merge_choose(const struct history_copies *copies)
+{
+    CB_ASSERT(copies->n > 0);
+    const struct wire_record *best = copies->v[0];
+    for (unsigned i = 1; i < copies->n; i++) {
+        best = is_better(copies->v[i], best) ? copies->v[i] : best;
+    }
+    return best;
+}
+
+/* An old error text is cut, so only the starts are compared. */
+static bool is_same_step(const struct wire_step *a, const struct wire_step *b)
+{
+    size_t len = cb_min(a->text.len, b->text.len);
+    return a->kind == b->kind && a->attempt == b->attempt &&
+           cb_max(a->at_ms, b->at_ms) - cb_min(a->at_ms, b->at_ms) <= SAME_TIME_MS &&
+           cb_span_eq(cb_span(a->text.ptr, len), cb_span(b->text.ptr, len));
+}
+
+/* Within one millisecond, an error follows the start of its attempt and precedes its end. */
+static bool precedes(const struct wire_step *own, const struct wire_step *added)
+{
+    if (own->kind == CB_STEP_MISSED_END ||
+        (cb_step_is_last(own->kind) && added->kind != CB_STEP_ERROR)) {
+        return false;
+    }
+    return own->at_ms != added->at_ms ? own->at_ms < added->at_ms : own->kind <= CB_STEP_ERROR;
+}
+
+static void add_if_missing(struct wire_record *r, const struct wire_step *step)
+{
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < r->n_steps; i++) {
+        if (is_same_step(&r->steps[i], step)) {
+            return;
+        }
+        at += at == i && precedes(&r->steps[i], step);
+    }
+    if (r->steps_dropped == 0 || at > WIRE_RECORD_FIRST_STEPS) { /* else it may be a dropped one */
+        wire_record_insert(r, at, step);
+    }
+}
+
+void history_merge(const struct history_copies *copies, struct wire_record *out)
+{
+    const struct wire_record *best = history_merge_choose(copies);
+    *out = *best;
+    for (unsigned i = 0; i < copies->n; i++) {
+        const struct wire_record *other = copies->v[i];
+        if (out->body.len == 0 && other->size == out->size) {
+            out->body = other->body;
+        }
+        for (uint32_t k = 0; other != best && k < other->n_steps; k++) {
+            struct wire_step step = other->steps[k];
+            /* Both have the same put, so its times show how the members' clocks differ. */
+            step.at_ms += out->put_ms - other->put_ms;
+            /* Without its redrive, an old error would pass for that of a later attempt. */
+            if (step.kind == CB_STEP_ERROR || step.kind == CB_STEP_REDRIVEN) {
+                add_if_missing(out, &step);
+            }
+        }
+    }
+}
