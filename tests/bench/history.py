@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures the history of jobs on one node: a steady load, and queries among many records.
+"""Measures the history of jobs on each member: a steady load, and queries among many records.
 
-    tests/run tests/bench/history.py [--records 1000000]
+    tests/run tests/bench/history.py [--records 1000000] [--nodes 3]
 
 The queries include the start of the tool. policies.py measures what `keep` costs at full load.
 """
@@ -40,8 +40,10 @@ def milliseconds(action):
 def main():
     p = rounds.parser(__doc__)
     p.add_argument("--records", type=int, default=1_000_000)
+    p.add_argument("--nodes", type=int, default=3)
     options = rounds.parse(p)
-    with rounds.PackagedCluster(options, "history", nodes=1) as c, concurrent.futures.ThreadPoolExecutor() as pool:
+    with (rounds.PackagedCluster(options, "history", nodes=options.nodes) as c,
+          concurrent.futures.ThreadPoolExecutor() as pool):
         def steady():
             load = "cycle", "--rate", 1000, "--body", BODY, "--tube", TUBE
             return rounds.columns(rounds.load(options, c.listen, *load))["put p99 ms"]

@@ -16,7 +16,7 @@ from rig.daemon import Daemon
 from rig.disk import Disk
 from rig.names import DOMAIN, Names
 from rig.net import Net
-from rig.shell import run
+from rig.shell import Failed, run
 
 GRPC, HTTP = 11301, 11380
 NODE_NUMBERS = {"n1": 11, "n2": 12, "n3": 13}
@@ -24,6 +24,7 @@ PROXY_NUMBERS = {"p1": 21, "p2": 22}
 OPERATOR_NUMBERS = {"operator": 31}  # a host without daemons, whose view of the cluster a check can restrict
 RESERVE_MIB = 32  # their disks have 512 MiB in all where they can get full
 LOG_LINES = 12
+REPLACE_S, REPLACE_ONCE_S = 180, 30
 
 
 class Rig:
@@ -77,6 +78,28 @@ class Rig:
         """SIGTERM to all, the proxies first; those that did not end well."""
         statuses = {d.name: d.terminate() for d in [*self.proxies.values(), *self.nodes.values()]}
         return {name: status for name, status in statuses.items() if status != 0}
+
+    def restart_in_turn(self):
+        for node in self.nodes.values():
+            check(node.terminate() == 0, f"{node.name} did not end well after SIGTERM")
+            node.start()
+            self.wait_whole()
+
+    def replace(self, name):
+        """By a new node of the same name at the same address, with a new id and nothing on its disk."""
+        self.nodes[name].kill()
+        shutil.rmtree(self.disks[name].data)
+        self.cluster.joiners.add(name)
+        self.nodes[name].start()
+        words = [self.bin / "coolbeans", "replace", name, f"{name}={self.net.hosts[name]}:{GRPC}", "--nodes", self.grpc()]
+
+        def is_replaced():
+            self.watch()
+            try:
+                return run(*words, timeout=REPLACE_ONCE_S) is not None
+            except Failed:  # nobody leads just now, or it takes longer; what is done already stays done
+                return False
+        until(f"{name} is replaced", REPLACE_S, is_replaced, every=0.5)
 
     # ---- what is there ----
 

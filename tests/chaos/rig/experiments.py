@@ -215,14 +215,6 @@ def environment(rig, name, clocks):
     return {**env, "LD_PRELOAD": ":".join(libraries)} if libraries else {}
 
 
-def start_again(rig):
-    """One node after the other: only one that started with a state knows of a wall clock that it could go by."""
-    for node in rig.nodes.values():
-        check(node.terminate() == 0, f"{node.name} did not end well after SIGTERM")
-        node.start()
-        rig.wait_whole()
-
-
 def run(name, options):
     """The result of the experiment, told and kept in options.work."""
     e = chosen(EXPERIMENTS[name], options)
@@ -239,8 +231,8 @@ def run(name, options):
         load = Load(rig, options.seed, options.rate, load_words(e))
         load.start()
         load.wait_acked(PUTS_BETWEEN)
-        if clocks:
-            start_again(rig)
+        if clocks:  # only a node that has started with a state knows of a wall clock that it could go by
+            rig.restart_in_turn()
         term = rig.terms()
         view = Viewer(rig) if e.has_view else Viewer(rig, "keep.py", "what is kept") if e.has_kept else None
         libraries = Libraries(rig, options.seed) if e.has_libraries else None
@@ -292,7 +284,7 @@ def finish(name, e, options, rig, load, libraries, faults, term, samples):
     if libraries:
         libraries.join(load.history)
     rig.check_alive()
-    disagreements, compared = job_history.judge(rig) if e.has_history else ([], {})
+    disagreements, compared = job_history.judge(rig, e.seconds) if e.has_history else ([], {})
     notes = {"experiment": name, "seed": options.seed, **state(), "rate": options.rate, "elections": elections,
              "found": damage.counts(faults), "job_history": compared,
              "ends": [end for d in rig.daemons() for end in d.ends],

@@ -1,5 +1,6 @@
 """Gives tubes the policy `keep`, and after the run reads each member's history of jobs for job_records.py."""
 
+import collections
 import contextlib
 import json
 import random
@@ -7,11 +8,13 @@ import time
 
 from cbtest.testing import check, say, until
 from rig.faults.filter import Filter
-from rig.job_records import BODY_BYTES, Comparison, Seen
+from rig.job_records import BODY_BYTES, Comparison, Seen, contradiction
 
 TUBES = ("red", "green", "blue", "white")  # the load's fifth tube must leave no record
 SHOWN = 5  # jobs of each member for which `show` is compared with the list
 EXAMPLES = 5
+# A power failure loses a second on all members at once, so only a long run must reach this share.
+LONG_S, FOUND_SHARE, FOUND_BY_SHOW = 600, 0.995, 50
 
 
 def keep(rig):
@@ -22,7 +25,7 @@ def keep(rig):
 
 @contextlib.contextmanager
 def only(rig, member):
-    """Yields a host that reaches no other member. The tool finds all members from one, and would choose among them."""
+    """Yields a host that reaches no other member. The tool finds all members from one, and would merge them."""
     rules = Filter(rig, "operator")
     rules.drop([rig.net.hosts[name] for name in rig.nodes if name != member], refuse=True)
     try:
@@ -64,15 +67,42 @@ def compare(rig, member, seen):
     return comparison
 
 
-def judge(rig):
+def judge_merged(rig, seen, ids_of, seconds):
+    """Returns the problems of the tool's usual answers. `ids_of` has the jobs of each member."""
+    if seconds >= LONG_S:
+        rig.restart_in_turn()
+        rig.replace(fullest := max(ids_of, key=lambda member: len(ids_of[member])))
+        del ids_of[fullest]
+    tool, host = rig.cluster.tool.using(rig.cluster.via_proxy, "--timeout=60s"), rig.net.lab["operator"]
+    listed, problems = collections.Counter(), []
+    for record in records(tool, host):
+        listed[record["id"]] += 1
+        if why := contradiction(seen, record):
+            problems.append(f"the merged history: {why}: job {record['id']}")
+    if listed != collections.Counter(set().union(*ids_of.values())):
+        problems.append("the merged history does not have each job of the members once")
+    finished = [job for job in seen.tokens
+                if (put := seen.put_of(job)) and put.tube in TUBES and seen.deletes_of(job, "ok")]
+    share = sum(job in listed for job in finished) / len(finished)
+    say(f"the merged history has {share:.3%} of {len(finished)} finished jobs")
+    if seconds >= LONG_S:
+        sample = random.Random(rig.options.seed).sample(finished, FOUND_BY_SHOW)
+        shown = sum(tool("show", job, host=host, code=(0, 1)).returncode == 0 for job in sample)
+        say(f"`show` finds {shown} of {len(sample)}")
+        problems += ["the merged history lacks too many jobs"] * (share < FOUND_SHARE or shown < len(sample))
+    return problems[:EXAMPLES]
+
+
+def judge(rig, seconds):
     """Returns the problems, and {member: counts}. Call it after the drain."""
     rig.wait_whole()
     with (rig.dir / "history").open(encoding="ascii") as lines:
         seen = Seen(lines)
     first, last = (extreme(put.asked for put in seen.puts.values()) for extreme in (min, max))
-    problems, counts = [], {}
+    problems, counts, ids_of = [], {}, {}
     for member in rig.nodes:
         c = compare(rig, member, seen)
+        ids_of[member] = c.ids
         share = max(0, last - max(c.since_ns, first)) / (last - first)
         wrong = sum(map(len, c.wrong.values()))
         counts[member] = {**c.counts, "complete": round(share, 3), "disagreements": wrong}
@@ -82,4 +112,4 @@ def judge(rig):
                      for why, jobs in c.wrong.items()]
     if not any(member["records"] for member in counts.values()):
         problems.append("no member has recorded a job")
-    return problems, counts
+    return problems + judge_merged(rig, seen, ids_of, seconds), counts

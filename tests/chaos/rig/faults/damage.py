@@ -33,7 +33,7 @@ import time
 from typing import NamedTuple
 
 from cbtest.testing import check, until
-from rig.cluster import GRPC, HTTP
+from rig.cluster import HTTP
 from rig.faults.base import Base
 from rig.shell import Failed, run
 from rig.stored import log, piece
@@ -45,7 +45,6 @@ BAD = [MISSED, STUCK, CRASHED]
 NODE_WORDS = ("--scrub", "64m")
 STARTS_S, PASS_S = 60, 90
 LOOK_EVERY_S = 0.1
-REPLACE_S, REPLACE_ONCE_S = 180, 30
 NEAR = 1000  # entries: it follows
 CUT_SHARE, REPLACE_SHARE = 0.35, 0.1
 KEPT = b"kept body"  # keep.py
@@ -175,30 +174,13 @@ class Damage(Base):
     def go_on(self, rig, took_part):
         is_well = self.node.is_alive() and self.found not in BAD
         if self.found == STUCK or (not is_well if took_part else self.wants_new):
-            self.replace(rig)
+            rig.replace(self.target)
         elif not took_part:
             shutil.rmtree(self.data)
             self.whole.rename(self.data)
         shutil.rmtree(self.whole, ignore_errors=True)
         self.node.wanted = True
         self.node.start()
-
-    def replace(self, rig):
-        """By a new node of the same name at the same address, with a new id and nothing on its disk."""
-        self.node.kill()
-        shutil.rmtree(self.data)
-        rig.cluster.joiners.add(self.target)
-        self.node.start()
-        words = [rig.bin / "coolbeans", "replace", self.target,
-                 f"{self.target}={rig.net.hosts[self.target]}:{GRPC}", "--nodes", rig.grpc()]
-
-        def is_replaced():
-            rig.watch()
-            try:
-                return run(*words, timeout=REPLACE_ONCE_S) is not None
-            except Failed:  # nobody leads just now, or it takes longer; what is done already stays done
-                return False
-        until(f"{self.target} is replaced", REPLACE_S, is_replaced, every=0.5)
 
 
 class Records(Damage):
@@ -312,7 +294,7 @@ class Running(Tables):
         self.found = MISSED if came is None else self.word_of_end(self.lines(), True)
         rig.expected.add(self.said)
         if self.found in BAD or self.wants_new:
-            self.replace(rig)
+            rig.replace(self.target)
         else:
             self.flip(rig)
         self.node.wanted = True
