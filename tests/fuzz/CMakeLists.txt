@@ -13,6 +13,7 @@ cb_fuzz(fuzz_backup SOURCES fuzz_backup.c LINK ctl_archive PRIVATE PkgConfig::ZL
 cb_fuzz(fuzz_binlog SOURCES fuzz_binlog.c LINK ctl_archive)
 cb_fuzz(fuzz_json_path SOURCES fuzz_json_path.c LINK cb_base)
 cb_fuzz(fuzz_calendar SOURCES fuzz_calendar.c LINK cb_calendar)
+cb_fuzz(fuzz_revocation SOURCES fuzz_revocation.c LINK cb_tls)
 # Single files, because their libraries would bring the whole tool into this build.
 set(ctl ${CMAKE_SOURCE_DIR}/src/ctl)
 cb_fuzz(fuzz_typed

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <time.h>
 
 #include "common/base/cb_mem.h"
@@ -104,22 +105,43 @@ static bool split_off_cas(struct material *m, const char *path, struct cb_buf *e
     return true;
 }
 
+/* Reads the CAs and the lists. `own` is the certificate's file, which may be invalid. */
+static bool read_trust(struct material *m, struct tls *t, struct cb_span own, struct cb_buf *error)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    struct tls_revocation *r = &t->revocation;
+    bool ok = t->ca_path != NULL ? read_file(t->ca_path, &text, error) &&
+                                       parse_certs(t->ca_path, &text, &m->cas, error)
+                                 : t->role == TLS_ROLE_NONE || split_off_cas(m, t->path, error);
+    if (t->role != TLS_ROLE_NONE) {
+        tls_revocation_read(r, t->path, own, m->cas);
+    }
+    tls_revocation_read(r, t->ca_path, cb_buf_span(&text), m->cas);
+    cb_buf_fini(&text);
+    /* In the cluster it is only a warning, because 0.5.0 starts with such a list. */
+    if (ok && t->role == TLS_ROLE_NONE && r->trust.ignored > 0) {
+        cb_buf_append_str(error, r->why_ignored);
+        return false;
+    }
+    return ok;
+}
+
 static bool
 read_material(struct material *m, const struct tls_config *c, struct tls *t, struct cb_buf *error)
 {
     struct cb_buf text = CB_BUF_NULL;
+    struct cb_buf trust_error = CB_BUF_NULL;
     cb_buf_append(&text, c->text.ptr, c->text.len);
     bool ok = (c->text.len > 0 || read_file(c->cert, &text, error)) &&
-              parse_certs(c->cert, &text, &m->chain, error) && read_key(m, c, &text, error);
-    if (ok && c->ca != NULL) {
-        ok =
-            read_file(c->ca, &text, error) && parse_certs(c->ca, &text, &m->cas, error) &&
-            (t->role != TLS_ROLE_NONE || tls_revocation_load(t, cb_buf_span(&text), m->cas, error));
-    } else if (ok && t->role != TLS_ROLE_NONE) {
-        ok = split_off_cas(m, c->cert, error);
+              parse_certs(c->cert, &text, &m->chain, error);
+    bool has_trust = read_trust(m, t, cb_buf_span(&text), &trust_error);
+    ok = ok && read_key(m, c, &text, error);
+    if (ok) {
+        cb_buf_append(error, trust_error.base, cb_buf_len(&trust_error));
     }
     cb_buf_fini(&text);
-    return ok;
+    cb_buf_fini(&trust_error);
+    return ok && has_trust;
 }
 
 /* --- validity --- */
@@ -281,10 +303,9 @@ static bool load(struct tls *t, const struct tls_config *config, struct cb_buf *
 
 /* --- life --- */
 
-bool tls_open(struct tls **out,
-              const struct tls_config *config,
-              enum tls_role role,
-              struct cb_buf *error)
+/* Like tls_open, but after a failure `*out` may still hold the lists that could be read. */
+static bool
+create(struct tls **out, const struct tls_config *config, enum tls_role role, struct cb_buf *error)
 {
     enum tls_mode mode = TLS_MODE_REQUIRE;
     *out = NULL;
@@ -304,12 +325,21 @@ bool tls_open(struct tls **out,
     t->key_path = config->key != NULL ? cb_strdup(config->key) : NULL;
     t->ca_path = config->ca != NULL ? cb_strdup(config->ca) : NULL;
     t->watch.loaded = tls_watch_digest(t); /* first, so that a change during the load is noticed */
-    if (!load(t, config, error)) {
-        tls_close(t);
-        return false;
-    }
     *out = t;
-    return true;
+    return load(t, config, error);
+}
+
+bool tls_open(struct tls **out,
+              const struct tls_config *config,
+              enum tls_role role,
+              struct cb_buf *error)
+{
+    bool ok = create(out, config, role, error);
+    if (!ok) {
+        tls_close(*out);
+        *out = NULL;
+    }
+    return ok;
 }
 
 void tls_close(struct tls *t)
@@ -319,7 +349,7 @@ void tls_close(struct tls *t)
     }
     SSL_CTX_free(t->context); /* streams hold references of their own */
     tls_x509_free_all(t->cas);
-    tls_revocation_fini(t);
+    tls_revocation_fini(&t->revocation);
     cb_free(t->path);
     cb_free(t->key_path);
     cb_free(t->ca_path);
@@ -327,6 +357,7 @@ void tls_close(struct tls *t)
 }
 
 static pthread_mutex_t reload_lock = PTHREAD_MUTEX_INITIALIZER;
+static _Atomic uint64_t reloads;
 
 void tls_lock(void)
 {
@@ -338,17 +369,56 @@ void tls_unlock(void)
     CB_ASSERT(pthread_mutex_unlock(&reload_lock) == 0);
 }
 
+uint64_t tls_reloads(void)
+{
+    return atomic_load(&reloads);
+}
+
 static void replace(struct tls *t, struct tls *fresh)
 {
     struct tls old = *t;
     tls_lock();
+    if (fresh->revocation.trust.ignored > 0) { /* it may have replaced a valid list */
+        (void)tls_revocation_add(&fresh->revocation, &t->revocation, fresh->cas);
+    }
     *t = *fresh;
     tls_unlock();
     *fresh = old;
     t->generation = old.generation + 1;
-    cb_log(CB_LOG_INFO, "tls.reloaded", "file=\"%s\" mode=%s expires_s=%" PRIu64, t->path,
-           mode_names[t->mode], t->expires_s);
+    reloads++;
+    cb_log(CB_LOG_INFO, "tls.reloaded", "file=\"%s\" mode=%s expires_s=%" PRIu64 " revoked=%u",
+           t->path, mode_names[t->mode], t->expires_s, t->revocation.trust.revoked);
     tls_remind(t, (uint64_t)time(NULL));
+}
+
+/* A revocation is urgent, so it must not wait until the other files are valid. */
+static void add_lists(struct tls *t, const struct tls *rejected)
+{
+    tls_lock();
+    bool has_grown = tls_revocation_add(&t->revocation, &rejected->revocation, t->cas);
+    tls_unlock();
+    if (has_grown) {
+        t->generation++;
+        reloads++;
+        t->watch.loaded = 0; /* the previous files no longer describe `t` */
+        cb_log(CB_LOG_INFO, "tls.crl_added", "revoked=%u", t->revocation.trust.revoked);
+    }
+}
+
+static bool can_replace(const struct tls *t, const struct tls *fresh, struct cb_buf *error)
+{
+    uint64_t now_s = (uint64_t)time(NULL);
+    if (now_s < fresh->valid_from_s || now_s >= fresh->expires_s) {
+        cb_buf_printf(error, "%s: the certificate, its chain or the CA %s", fresh->path,
+                      now_s >= fresh->expires_s ? "has expired" : "is not valid yet");
+        return false;
+    }
+    if (strcmp(fresh->identity.cluster, t->identity.cluster) != 0) {
+        cb_buf_printf(error, "%s belongs to the cluster %s, but this process belongs to %s",
+                      fresh->path, fresh->identity.cluster, t->identity.cluster);
+        return false;
+    }
+    return true;
 }
 
 bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *error)
@@ -358,23 +428,14 @@ bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *e
         cb_buf_append_str(error, "turning TLS on or off needs a restart");
         return false;
     }
-    if (!tls_open(&fresh, config, t != NULL ? t->role : TLS_ROLE_NONE, error)) {
-        return false;
-    }
     if (t == NULL) {
-        return true;
+        return tls_open(&fresh, config, TLS_ROLE_NONE, error);
     }
-    bool ok = strcmp(fresh->identity.cluster, t->identity.cluster) == 0;
-    uint64_t now_s = (uint64_t)time(NULL);
-    if (now_s < fresh->valid_from_s || now_s >= fresh->expires_s) {
-        ok = false;
-        cb_buf_printf(error, "%s: the certificate, its chain or the CA %s", fresh->path,
-                      now_s >= fresh->expires_s ? "has expired" : "is not valid yet");
-    } else if (ok) {
+    bool ok = create(&fresh, config, t->role, error) && can_replace(t, fresh, error);
+    if (ok) {
         replace(t, fresh);
-    } else {
-        cb_buf_printf(error, "%s belongs to the cluster %s, but this process belongs to %s",
-                      fresh->path, fresh->identity.cluster, t->identity.cluster);
+    } else if (fresh != NULL) {
+        add_lists(t, fresh);
     }
     tls_close(fresh);
     return ok;
@@ -382,7 +443,7 @@ bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *e
 
 void tls_remind(struct tls *t, uint64_t now_s)
 {
-    tls_revocation_remind(t, now_s);
+    tls_revocation_remind(&t->revocation, now_s);
     bool is_new = (t->reminded_s < t->expires_s && now_s >= t->expires_s) ||
                   (t->reminded_s < t->renew_by_s && now_s >= t->renew_by_s);
     bool is_near = now_s >= t->renew_by_s;
@@ -422,6 +483,11 @@ const char *tls_mode_text(const struct tls *t)
 const struct tls_identity *tls_identity(const struct tls *t)
 {
     return &t->identity;
+}
+
+struct cb_trust tls_trust(const struct tls *t)
+{
+    return t != NULL ? t->revocation.trust : (struct cb_trust){0};
 }
 
 uint64_t tls_expires_s(const struct tls *t)

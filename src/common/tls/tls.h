@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "common/base/cb_buf.h"
+#include "common/base/cb_trust.h"
 #include "common/tls/tls_identity.h"
 
 #define TLS_DAY_S UINT64_C(86400)
@@ -22,12 +23,13 @@ enum tls_mode {
     TLS_MODE_REQUIRE, /* TLS only */
 };
 
-/* As the operator wrote it. Files are PEM. */
+/* As the operator wrote it. Files are PEM. `ca` may also hold revocation lists in PEM or DER.
+ * So may `cert`, except with TLS_ROLE_NONE. */
 struct tls_config {
     const char *cert; /* the certificate, then any intermediate ones; NULL: no TLS */
     const char *key;  /* NULL: it is in the file `cert` */
     /* NULL: the self-signed certificates in the file `cert`, or else its last one. But with
-     * TLS_ROLE_NONE: clients need no certificate. With that role it may hold revocation lists. */
+     * TLS_ROLE_NONE: clients need no certificate. */
     const char *ca;
     const char *mode;    /* "allow", "prefer" or "require"; NULL: "require" */
     struct cb_span text; /* if not empty, it is taken for what is in the file `cert` */
@@ -44,8 +46,8 @@ CB_MUST_USE bool tls_open(struct tls **out,
 /* After its streams. `t` may be NULL. */
 void tls_close(struct tls *t);
 
-/* Connections made from now on use what `config` names. On failure nothing has changed. `t` may be
- * NULL: to turn TLS on or off is such a failure. */
+/* Connections made from now on use what `config` names. A failure changes nothing, except that new
+ * revocation lists are added. `t` may be NULL: to turn TLS on or off is such a failure. */
 CB_MUST_USE bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *error);
 /* Reloads the files once they have changed and two calls in a row found the same content. Call it
  * once a second. An invalid replacement is logged once and retried. `t` may be NULL. */
@@ -60,6 +62,8 @@ bool tls_is_spoken(const struct tls *t);
 /* Returns the mode in effect, as in --tls-mode, or "" if `t` is NULL. */
 const char *tls_mode_text(const struct tls *t);
 const struct tls_identity *tls_identity(const struct tls *t);
+/* Returns all zeros if `t` is NULL. */
+struct cb_trust tls_trust(const struct tls *t);
 
 /* Unix time at which the certificate, or one that vouches for it, expires. 0 when `t` is NULL. */
 uint64_t tls_expires_s(const struct tls *t);

@@ -20,6 +20,15 @@ struct tls_watch {
     char why_rejected[TLS_REJECTION_MAX]; /* empty while the files are the loaded ones */
 };
 
+/* The revocation lists in effect. All zero is empty. */
+struct tls_revocation {
+    struct tls_list *lists;
+    STACK_OF(X509) * revoked_cas; /* trusted CAs that are revoked, or are below a revoked one */
+    struct cb_trust trust;
+    char why_ignored[TLS_REJECTION_MAX]; /* about the last list that has no effect */
+    uint64_t reminded_s;                 /* of that */
+};
+
 struct tls {
     enum tls_role role; /* that it was opened with */
     enum tls_mode mode;
@@ -28,8 +37,8 @@ struct tls {
     char *ca_path;  /* may be NULL */
     struct tls_watch watch;
     SSL_CTX *context;
-    STACK_OF(X509) * cas;   /* those in the context's store; NULL: peers need no certificate */
-    struct tls_list *lists; /* the revocation lists; only with TLS_ROLE_NONE */
+    STACK_OF(X509) * cas; /* those in the context's store; NULL: peers need no certificate */
+    struct tls_revocation revocation;
     struct tls_identity identity;
     uint64_t valid_from_s;
     uint64_t renew_by_s;
@@ -41,6 +50,8 @@ struct tls {
 /* A reload holds this lock while it replaces a struct tls, and a stream while it reads one. */
 void tls_lock(void);
 void tls_unlock(void);
+/* Returns a number that grows with each reload in this process. It needs no lock. */
+uint64_t tls_reloads(void);
 
 const char *tls_mode_name(enum tls_mode mode);
 /* Returns a digest of the current content of the files of `t`. */
@@ -48,18 +59,38 @@ uint64_t tls_watch_digest(const struct tls *t);
 
 /* --- tls_revocation.c --- */
 
-/* Reads the lists in `pem`, and removes the CAs that they revoke from `cas`. Returns false if a
- * list is corrupt, or none of `cas` has signed it. */
-CB_MUST_USE bool
-tls_revocation_load(struct tls *t, struct cb_span pem, STACK_OF(X509) * cas, struct cb_buf *error);
-void tls_revocation_fini(struct tls *t);
+/* Adds the lists in `text` that one of `cas` has signed, and counts the others as ignored. */
+void tls_revocation_read(struct tls_revocation *r,
+                         const char *path,
+                         struct cb_span text,
+                         const STACK_OF(X509) * cas);
+/* Adds the lists of `from` that revoke something new. Returns whether there were any. */
+bool tls_revocation_add(struct tls_revocation *r,
+                        const struct tls_revocation *from,
+                        const STACK_OF(X509) * cas);
+void tls_revocation_fini(struct tls_revocation *r);
 /* Returns whether a list of its issuer names `cert`. The list's dates do not matter. */
-bool tls_revocation_has(const struct tls *t, X509 *cert);
-/* Warns about each outdated list, once a day. */
-void tls_revocation_remind(struct tls *t, uint64_t now_s);
+bool tls_revocation_has(const struct tls_revocation *r, X509 *cert);
+/* Warns about ignored and outdated lists, once a day. */
+void tls_revocation_remind(struct tls_revocation *r, uint64_t now_s);
+/* Returns the serial number by which a list revokes all certificates of a holder. The caller frees
+ * it. Installed lists depend on its value. */
+ASN1_INTEGER *tls_revocation_serial_of(const char *name);
+
+/* --- tls_split.c --- */
+
+struct tls_parts {
+    STACK_OF(X509_CRL) * lists;
+    unsigned unreadable; /* corrupt lists; any other binary data counts as one */
+    struct cb_buf rest;  /* the text without its lists */
+};
+
+struct tls_parts tls_split(struct cb_span text);
+void tls_parts_fini(struct tls_parts *parts);
 
 /* --- tls_x509.c --- */
 
+BIO *tls_x509_reader(struct cb_span pem);
 /* All certificates in `pem`, which may be none; NULL if it is truncated or corrupt.
  * Freed by tls_x509_free_all. */
 STACK_OF(X509) * tls_x509_read_all(struct cb_span pem);
@@ -67,6 +98,7 @@ void tls_x509_free_all(STACK_OF(X509) * certs);
 /* NULL: there is none, or it has a passphrase. */
 EVP_PKEY *tls_x509_read_key(struct cb_span pem);
 void tls_x509_write(const X509 *cert, struct cb_buf *pem);
+void tls_x509_write_list(const X509_CRL *crl, struct cb_buf *pem);
 void tls_x509_write_key(const EVP_PKEY *key, struct cb_buf *pem);
 /* False unless it has exactly one. */
 bool tls_x509_identity(const X509 *cert, struct tls_identity *out);

@@ -88,17 +88,37 @@ void tls_issue_ca(const char *cluster, struct tls_validity validity, struct cb_b
     write_and_free(key, cert, out);
 }
 
+struct signer {
+    X509 *cert;
+    EVP_PKEY *key;
+};
+
+/* Returns false unless `ca` is a CA's certificate with its key. Call signer_fini in any case. */
+static bool signer_init(struct signer *s, struct cb_span ca)
+{
+    STACK_OF(X509) *certs = tls_x509_read_all(ca);
+    *s = (struct signer){.cert = sk_X509_shift(certs), .key = tls_x509_read_key(ca)};
+    tls_x509_free_all(certs);
+    return s->cert != NULL && s->key != NULL && X509_check_ca(s->cert) == 1 &&
+           X509_check_private_key(s->cert, s->key) == 1;
+}
+
+static void signer_fini(struct signer *s)
+{
+    X509_free(s->cert);
+    EVP_PKEY_free(s->key);
+    ERR_clear_error();
+}
+
 bool tls_issue(struct cb_span ca,
                const struct tls_identity *id,
                const char *host,
                struct tls_validity validity,
                struct cb_buf *out)
 {
-    STACK_OF(X509) *certs = tls_x509_read_all(ca);
-    X509 *issuer = sk_X509_value(certs, 0);
-    EVP_PKEY *issuer_key = tls_x509_read_key(ca);
-    bool ok = issuer != NULL && issuer_key != NULL && X509_check_ca(issuer) == 1 &&
-              X509_check_private_key(issuer, issuer_key) == 1;
+    struct signer signer;
+    bool ok = signer_init(&signer, ca);
+    X509 *issuer = signer.cert;
     if (ok) {
         EVP_PKEY *key = create_key();
         X509 *cert = create_cert(key, id->cluster, id->name, validity);
@@ -108,13 +128,38 @@ bool tls_issue(struct cb_span ca,
                id->role == TLS_ROLE_NODE ? "clientAuth,serverAuth" : "clientAuth");
         extend(cert, issuer, NID_authority_key_identifier, "keyid,issuer");
         add_names(cert, id, host);
-        sign(cert, issuer, issuer_key);
+        sign(cert, issuer, signer.key);
         write_and_free(key, cert, out);
         tls_x509_write(issuer, out);
     }
-    tls_x509_free_all(certs);
-    EVP_PKEY_free(issuer_key);
-    ERR_clear_error();
+    signer_fini(&signer);
+    return ok;
+}
+
+bool tls_issue_list(
+    struct cb_span ca, const char *const *names, size_t count, uint64_t now_s, struct cb_buf *out)
+{
+    struct signer signer;
+    X509_CRL *crl = X509_CRL_new();
+    ASN1_TIME *now = ASN1_TIME_set(NULL, (time_t)now_s);
+    CB_ASSERT(crl != NULL && now != NULL && X509_CRL_set1_lastUpdate(crl, now) == 1);
+    for (size_t i = 0; i < count; i++) {
+        X509_REVOKED *entry = X509_REVOKED_new();
+        ASN1_INTEGER *serial = tls_revocation_serial_of(names[i]);
+        CB_ASSERT(entry != NULL && X509_REVOKED_set_serialNumber(entry, serial) == 1 &&
+                  X509_REVOKED_set_revocationDate(entry, now) == 1 &&
+                  X509_CRL_add0_revoked(crl, entry) == 1);
+        ASN1_INTEGER_free(serial);
+    }
+    bool ok = signer_init(&signer, ca) &&
+              X509_CRL_set_issuer_name(crl, X509_get_subject_name(signer.cert)) == 1 &&
+              X509_CRL_sign(crl, signer.key, EVP_sha256()) > 0;
+    if (ok) {
+        tls_x509_write_list(crl, out);
+    }
+    ASN1_TIME_free(now);
+    X509_CRL_free(crl);
+    signer_fini(&signer);
     return ok;
 }
 

@@ -26,6 +26,16 @@ CB_MUST_USE bool tls_issue(struct cb_span ca,
                            struct tls_validity validity,
                            struct cb_buf *out);
 
+/* Appends a revocation list of `ca` that revokes every certificate of these holders. */
+CB_MUST_USE bool tls_issue_list(
+    struct cb_span ca, const char *const *names, size_t count, uint64_t now_s, struct cb_buf *out);
+/* Returns whether `text` has a revocation list, and no other PEM block. */
+bool tls_issue_is_list(struct cb_span text);
+/* Adds the lists in `other` to the text `identity`, if they revoke something new and a CA in
+ * `identity` or `more_cas` has signed them. Returns false if `other` has no list, or one that is
+ * corrupt or of another CA. */
+bool tls_issue_merge_lists(struct cb_buf *identity, struct cb_span other, struct cb_span more_cas);
+
 /* Whether the last certificate of `a`, which tls_issue makes the CA's, is among those of `b`. */
 bool tls_issue_shares_ca(struct cb_span a, struct cb_span b);
 /* When the first certificate in `pem` expires; 0: there is none. */

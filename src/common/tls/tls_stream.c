@@ -14,6 +14,7 @@ struct tls_stream {
     struct cb_buf output;
     enum tls_role role;
     char peer[TLS_URI_MAX];
+    uint64_t checked_reloads; /* tls_reloads when the peer was last checked */
     const char *error;
     char expired[128]; /* storage for an `error` with a date */
 };
@@ -108,7 +109,7 @@ static int on_verify(int is_sound, X509_STORE_CTX *check)
     s->error = judge(s, X509_STORE_CTX_get0_cert(check));
     tls_lock();
     bool is_revoked =
-        is_sound && tls_revocation_has(s->tls, X509_STORE_CTX_get_current_cert(check));
+        is_sound && tls_revocation_has(&s->tls->revocation, X509_STORE_CTX_get_current_cert(check));
     tls_unlock();
     if (is_revoked) {
         X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REVOKED);
@@ -202,7 +203,7 @@ void tls_stream_destroy(struct tls_stream *s)
 static int check_lists(const struct tls *t, const STACK_OF(X509) * chain)
 {
     for (int i = 0; i < sk_X509_num(chain); i++) {
-        if (tls_revocation_has(t, sk_X509_value(chain, i))) {
+        if (tls_revocation_has(&t->revocation, sk_X509_value(chain, i))) {
             return X509_V_ERR_CERT_REVOKED;
         }
     }
@@ -239,6 +240,24 @@ const char *tls_stream_check_again(const struct tls_stream *s)
                                                               : X509_V_OK;
     tls_unlock();
     return error != X509_V_OK ? tls_x509_explain(error) : NULL;
+}
+
+/* Fails a stream in the cluster whose peer has been revoked, before it passes another byte. The
+ * owner of a client's stream calls tls_stream_check_again instead. */
+static void fail_if_revoked(struct tls_stream *s)
+{
+    uint64_t reloads = tls_reloads();
+    if (s->checked_reloads == reloads || s->least == TLS_ROLE_NONE || s->ssl == NULL ||
+        s->state != TLS_STREAM_OPEN) {
+        return;
+    }
+    s->checked_reloads = reloads;
+    tls_lock();
+    int error = check_lists(s->tls, SSL_get0_verified_chain(s->ssl));
+    tls_unlock();
+    if (error != X509_V_OK) {
+        fail(s, tls_x509_explain(error));
+    }
 }
 
 /* --- bytes --- */
@@ -293,6 +312,7 @@ tls_stream_read(struct tls_stream *s, struct cb_span wire, struct cb_buf *plain)
     if (s->state == TLS_STREAM_HANDSHAKE) {
         shake_hands(s);
     }
+    fail_if_revoked(s);
     decrypt(s, plain);
     s->input = CB_SPAN_NULL;
     return s->state;
@@ -302,6 +322,7 @@ void tls_stream_write(struct tls_stream *s, struct cb_span plain)
 {
     size_t done;
     CB_ASSERT(s->state != TLS_STREAM_HANDSHAKE);
+    fail_if_revoked(s);
     if (s->state == TLS_STREAM_FAILED || plain.len == 0) {
         return;
     }

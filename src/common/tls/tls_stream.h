@@ -5,7 +5,8 @@
  *     after any call:   send what is in tls_stream_output(s)
  *
  * Where the mode admits connections without TLS, an accepted stream tells them by their first byte
- * and passes them through, until a reload makes TLS required.
+ * and passes them through, until a reload makes TLS required. A stream in the cluster fails at its
+ * first read or write after a reload that revokes its peer.
  * Owns:     the session, and the output until it is taken.
  * Does not: bound the output or the time of a handshake: its user does.
  * Threads:  any, but one at a time for each stream. The loop may reload the credentials meanwhile.

@@ -11,7 +11,7 @@ __attribute__((constructor)) static void keep_openssl_at_exit(void)
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); /* a failure shows at the next call */
 }
 
-static BIO *reader(struct cb_span pem)
+BIO *tls_x509_reader(struct cb_span pem)
 {
     BIO *bio = BIO_new_mem_buf(pem.len > 0 ? (const void *)pem.ptr : "", (int)pem.len);
     CB_ASSERT(bio != NULL);
@@ -36,7 +36,9 @@ static bool ends_in_begin_line(struct cb_span pem)
 STACK_OF(X509) * tls_x509_read_all(struct cb_span pem)
 {
     STACK_OF(X509) *certs = sk_X509_new_null();
-    BIO *bio = reader(pem);
+    struct tls_parts parts = tls_split(pem); /* a list in DER would hide the next certificate */
+    pem = cb_buf_span(&parts.rest);
+    BIO *bio = tls_x509_reader(pem);
     for (X509 *cert; (cert = PEM_read_bio_X509(bio, NULL, NULL, no_passphrase)) != NULL;) {
         CB_ASSERT(sk_X509_push(certs, cert) > 0);
     }
@@ -46,6 +48,7 @@ STACK_OF(X509) * tls_x509_read_all(struct cb_span pem)
         certs = NULL;
     }
     ERR_clear_error(); /* the end of the text counts as one */
+    tls_parts_fini(&parts);
     return certs;
 }
 
@@ -56,7 +59,7 @@ void tls_x509_free_all(STACK_OF(X509) * certs)
 
 EVP_PKEY *tls_x509_read_key(struct cb_span pem)
 {
-    BIO *bio = reader(pem);
+    BIO *bio = tls_x509_reader(pem);
     EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, NULL, no_passphrase);
     BIO_free(bio);
     ERR_clear_error();
@@ -75,6 +78,13 @@ void tls_x509_write(const X509 *cert, struct cb_buf *pem)
 {
     BIO *bio = BIO_new(BIO_s_mem());
     CB_ASSERT(bio != NULL && PEM_write_bio_X509(bio, cert) == 1);
+    drain(bio, pem);
+}
+
+void tls_x509_write_list(const X509_CRL *crl, struct cb_buf *pem)
+{
+    BIO *bio = BIO_new(BIO_s_mem());
+    CB_ASSERT(bio != NULL && PEM_write_bio_X509_CRL(bio, crl) == 1);
     drain(bio, pem);
 }
 

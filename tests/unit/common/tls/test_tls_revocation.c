@@ -1,5 +1,5 @@
 /* Proves which clients the revocation lists of client-tls-ca refuse, at a handshake and after a
- * reload, and that a list which cannot be verified is never ignored. */
+ * reload, and that a list which cannot be read or verified is never skipped. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +10,9 @@
 #include <openssl/x509v3.h>
 #include <time.h>
 
+#include "common/sys/cb_file.h"
+#include "common/tls/tls_internal.h"
+#include "common/tls/tls_issue.h"
 #include "common/tls/tls_stream.h"
 #include "unit/common/tls/tls_kit.h"
 
@@ -23,13 +26,13 @@ struct holder {
     EVP_PKEY *key;
 };
 
-/* `twin` has the name of `root`, and its client has the serial number of `leaked`. */
+/* `twin` has the name of `root`, and another key. */
 static struct holder root = {.name = "root", .serial = 1}, twin = {.name = "root", .serial = 1},
                      team = {.name = "team", .serial = 2, .issuer = &root},
                      squad = {.name = "squad", .serial = 3, .issuer = &team},
                      leaked = {.name = "leaked", .serial = 4, .issuer = &root},
                      app = {.name = "app", .serial = 5, .issuer = &root},
-                     of_twin = {.name = "leaked", .serial = 4, .issuer = &twin},
+                     of_twin = {.name = "leaked", .serial = 8, .issuer = &twin},
                      of_team = {.name = "a", .serial = 6, .issuer = &team},
                      of_squad = {.name = "b", .serial = 7, .issuer = &squad};
 static struct holder *const holders[] = {&root, &twin,    &team,    &squad,   &leaked,
@@ -80,8 +83,8 @@ static void add_ca(const struct holder *ca)
     PEM_write_bio_X509(file, ca->cert);
 }
 
-/* Adds a list that is outdated in `days`. */
-static void add_list(const struct holder *revoked, const struct holder *signer, long days)
+/* Returns a list that is outdated in `days`. */
+static X509_CRL *create_list(const struct holder *revoked, const struct holder *signer, long days)
 {
     X509_CRL *list = X509_CRL_new();
     X509_REVOKED *entry = X509_REVOKED_new();
@@ -92,9 +95,35 @@ static void add_list(const struct holder *revoked, const struct holder *signer, 
     X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(revoked->cert));
     X509_REVOKED_set_revocationDate(entry, due);
     X509_CRL_add0_revoked(list, entry);
+    /* A delta list can also have an entry that takes a certificate off hold. */
+    ASN1_ENUMERATED *reason = ASN1_ENUMERATED_new();
+    ASN1_ENUMERATED_set(reason, CRL_REASON_REMOVE_FROM_CRL);
+    entry = X509_REVOKED_dup(entry);
+    X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(of_twin.cert));
+    X509_REVOKED_add1_ext_i2d(entry, NID_crl_reason, reason, 0, 0);
+    X509_CRL_add0_revoked(list, entry);
+    ASN1_ENUMERATED_free(reason);
     assert_true(X509_CRL_sign(list, signer->key, EVP_sha256()) > 0);
-    PEM_write_bio_X509_CRL(file, list);
     ASN1_TIME_free(due);
+    return list;
+}
+
+static void add_list(const struct holder *revoked, const struct holder *signer, long days)
+{
+    X509_CRL *list = create_list(revoked, signer, days);
+    PEM_write_bio_X509_CRL(file, list);
+    X509_CRL_free(list);
+}
+
+/* Adds the root's list without its last `cut` bytes. It is in DER if `label` is NULL. */
+static void add_encoded(const struct holder *revoked, const char *label, int cut)
+{
+    unsigned char *der = NULL;
+    X509_CRL *list = create_list(revoked, &root, 9);
+    int len = i2d_X509_CRL(list, &der) - cut;
+    assert_true(label != NULL ? PEM_write_bio(file, label, "", der, len)
+                              : BIO_write(file, der, len));
+    OPENSSL_free(der);
     X509_CRL_free(list);
 }
 
@@ -180,6 +209,89 @@ static void a_list_refuses_only_what_its_ca_has_revoked(CB_UNUSED void **state)
     assert_true(load());
     assert_false(is_served(&leaked));
     assert_true(is_served(&app) && is_served(&of_twin) && is_served(&of_team));
+}
+
+static void a_list_signed_with_a_new_key_revokes_for_the_old_one(CB_UNUSED void **state)
+{
+    add_ca(&root);
+    add_ca(&twin);
+    add_list(&leaked, &twin, 9);
+    assert_true(load());
+    assert_true(!is_served(&leaked) && is_served(&app));
+}
+
+static void a_list_applies_in_any_encoding_and_hides_no_ca(CB_UNUSED void **state)
+{
+    static const char *const labels[] = {NULL, "X509 CRL", "CRL"};
+    static const char *const prefixes[] = {"", "\xef\xbb\xbf", "# a comment\n", "no line end"};
+    for (size_t i = 0; i < 3 * 4; i++) {
+        add_ca(&root);
+        BIO_puts(file, prefixes[i / 3]);
+        add_encoded(&app, labels[i % 3], 0);
+        add_ca(&twin);
+        assert_true(load());
+        assert_true(!is_served(&app) && is_served(&leaked) && is_served(&of_twin));
+        add_ca(&root);
+        add_encoded(&app, labels[i % 3], 1 + (int)i * 10);
+        assert_false(load());
+    }
+    add_ca(&root);
+    BIO_puts(file, "# a comment that swallows the first line");
+    add_list(&app, &root, 9);
+    assert_false(load());
+}
+
+static void a_bad_key_does_not_hold_back_a_list(CB_UNUSED void **state)
+{
+    struct cb_buf error = CB_BUF_NULL;
+    add_ca(&root);
+    add_list(&leaked, &root, 9);
+    assert_true(load());
+    struct link open = shake_hands(&of_squad);
+    uint64_t generation = tls_generation(tls);
+    add_ca(&root);
+    add_list(&team, &root, 9);
+    const struct tls_config config = {.cert = own_file, .key = "/dev/null", .ca = take_file()};
+    for (int i = 0; i < 2; i++) {
+        assert_false(tls_reload(tls, &config, &error));
+        assert_int_equal(tls_generation(tls), generation + 1);
+    }
+    assert_true(!stays(open) && !is_served(&of_team) && !is_served(&leaked) && is_served(&app));
+    cb_buf_fini(&error);
+}
+
+static void a_corrupt_list_in_the_cluster_stops_no_start_and_no_revocation(CB_UNUSED void **state)
+{
+    struct tls *node;
+    struct cb_buf text = CB_BUF_NULL;
+    struct tls_config config = {.cert = kit_issue(KIT_OURS, KIT_NODE, 100)};
+    assert_int_equal(cb_file_read(kit_ca_file(KIT_OURS), TLS_FILE_MAX, &text), 0);
+    assert_true(tls_issue_list(cb_buf_span(&text), &(const char *){"ann"}, 1, 1, &text));
+    config.ca = kit_file(cb_buf_span(&text));
+    assert_true(tls_open(&node, &config, TLS_ROLE_NODE, &text));
+    config.ca = kit_file(cb_span(text.base, cb_buf_len(&text) - 50));
+    assert_true(tls_reload(node, &config, &text));
+    assert_true(tls_trust(node).revoked == 1 && tls_trust(node).ignored == 1);
+    tls_close(node);
+    assert_true(tls_open(&node, &config, TLS_ROLE_NODE, &text));
+    assert_true(tls_trust(node).revoked == 0 && tls_trust(node).ignored == 1);
+    tls_close(node);
+    cb_buf_fini(&text);
+}
+
+static void a_stored_list_of_names_still_applies(CB_UNUSED void **state)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    struct tls_revocation r = {0};
+    assert_int_equal(cb_file_read(STORED_LIST, TLS_FILE_MAX, &text), 0);
+    STACK_OF(X509) *certs = tls_x509_read_all(cb_buf_span(&text));
+    X509 *holder = sk_X509_shift(certs);
+    tls_revocation_read(&r, STORED_LIST, cb_buf_span(&text), certs);
+    assert_true(tls_revocation_has(&r, holder) && !tls_revocation_has(&r, sk_X509_value(certs, 0)));
+    tls_revocation_fini(&r);
+    X509_free(holder);
+    tls_x509_free_all(certs);
+    cb_buf_fini(&text);
 }
 
 static void an_outdated_list_applies_with_a_warning(CB_UNUSED void **state)
@@ -295,6 +407,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_list_refuses_only_what_its_ca_has_revoked),
+        cmocka_unit_test(a_list_signed_with_a_new_key_revokes_for_the_old_one),
+        cmocka_unit_test(a_list_applies_in_any_encoding_and_hides_no_ca),
+        cmocka_unit_test(a_bad_key_does_not_hold_back_a_list),
+        cmocka_unit_test(a_corrupt_list_in_the_cluster_stops_no_start_and_no_revocation),
+        cmocka_unit_test(a_stored_list_of_names_still_applies),
         cmocka_unit_test(an_outdated_list_applies_with_a_warning),
         cmocka_unit_test(a_revoked_intermediate_ca_takes_all_below_it),
         cmocka_unit_test(a_list_that_cannot_be_verified_rejects_the_file),
