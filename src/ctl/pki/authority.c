@@ -15,6 +15,7 @@
 
 #define NODE_PORT 11301 /* raft has the next one, HTTP the one after that */
 #define HOLDERS "holders.conf"
+#define REVOKED "revoked"
 
 /* --- who holds a certificate --- */
 
@@ -41,7 +42,7 @@ static const char *role_word(const struct holder *h)
 {
     struct tls_identity id = {.role = h->role};
     memcpy(id.ns, h->ns, sizeof id.ns);
-    return tls_identity_role_word(&id);
+    return h->role == TLS_ROLE_NONE ? REVOKED : tls_identity_role_word(&id);
 }
 
 static bool parse_node(struct holder *h, const char *text, struct cb_buf *error)
@@ -71,6 +72,21 @@ const struct holder *authority_find(const struct authority *a, const char *name)
     return NULL;
 }
 
+static const struct holder *store(struct authority *a, const struct holder *h)
+{
+    const struct holder *known = authority_find(a, h->name);
+    size_t at = known != NULL ? (size_t)(known - a->holders) : a->count++;
+    a->holders = cb_realloc(a->holders, a->count * sizeof *h);
+    a->holders[at] = *h;
+    return &a->holders[at];
+}
+
+static bool refuse_revoked(const struct holder *h, struct cb_buf *error)
+{
+    cb_buf_printf(error, "%s is revoked: create a bundle with another name", h->name);
+    return false;
+}
+
 const struct holder *authority_add(struct authority *a,
                                    const struct tls_identity *rights,
                                    const char *text,
@@ -84,15 +100,32 @@ const struct holder *authority_add(struct authority *a,
         return NULL;
     }
     const struct holder *known = authority_find(a, h.name);
+    if (known != NULL && known->role == TLS_ROLE_NONE) {
+        (void)refuse_revoked(known, error);
+        return NULL;
+    }
     if (known != NULL && (a->is_new || known->role != role || strcmp(known->ns, h.ns) != 0)) {
         cb_buf_printf(error, "the %s %s already exists: choose another name", role_word(known),
                       h.name);
         return NULL;
     }
-    size_t at = known != NULL ? (size_t)(known - a->holders) : a->count++;
-    a->holders = cb_realloc(a->holders, a->count * sizeof h);
-    a->holders[at] = h;
-    return &a->holders[at];
+    return store(a, &h);
+}
+
+bool authority_revoke(struct authority *a, const char *name, struct cb_buf *error)
+{
+    struct holder h = {.role = TLS_ROLE_NONE};
+    return take_name(h.name, cb_span_str(name), error) && store(a, &h) != NULL;
+}
+
+bool authority_has_node(const struct authority *a)
+{
+    for (size_t i = 0; i < a->count; i++) {
+        if (a->holders[i].role == TLS_ROLE_NODE) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* --- the directory --- */
@@ -100,7 +133,7 @@ const struct holder *authority_add(struct authority *a,
 static bool
 put(const struct authority *a, const char *name, struct cb_span text, struct cb_buf *error)
 {
-    mode_t mode = strcmp(name, "ca.crt") == 0 ? 0644 : 0600;
+    mode_t mode = strcmp(name, "ca.crt") == 0 || strcmp(name, AUTHORITY_LIST) == 0 ? 0644 : 0600;
     return files_write(files_path("%s/%s", a->dir, name).text, text, mode, FILES_OWN_GROUP, error);
 }
 
@@ -169,24 +202,26 @@ static bool take_line(struct authority *a, const struct cb_config_text *t, struc
         if (strcmp(t->key, "cluster") == 0) {
             return authority_name(a, t->value, error);
         }
+        if (strcmp(t->key, REVOKED) == 0) {
+            return authority_revoke(a, t->value, error);
+        }
     }
     cb_buf_append_str(
-        error, "expected cluster, node, proxy, operator, team or viewer, then '=' and a name");
+        error,
+        "expected cluster, node, proxy, operator, team, viewer or revoked, then '=' and a name");
     return false;
 }
 
 static bool parse_holders(struct authority *a, char *text, struct cb_buf *error)
 {
     struct cb_config_text t;
-    bool has_node = false;
     for (cb_config_text_init(&t, text); cb_config_text_next(&t);) {
         if (!take_line(a, &t, error)) {
             cb_buf_printf(error, " (%s/" HOLDERS ", line %u)", a->dir, t.line);
             return false;
         }
-        has_node |= strcmp(t.key, "node") == 0;
     }
-    if (a->cluster[0] == '\0' || !has_node) {
+    if (a->cluster[0] == '\0' || !authority_has_node(a)) {
         cb_buf_printf(error, "%s/" HOLDERS " must name the cluster and a node", a->dir);
         return false;
     }
@@ -221,7 +256,7 @@ bool authority_save(const struct authority *a, struct cb_buf *error)
     struct cb_buf text = CB_BUF_NULL;
     cb_buf_printf(&text,
                   "# 'coolbeans cluster renew' creates bundles for these holders. Delete those "
-                  "that are gone.\n"
+                  "that are gone,\n# but keep the revoked names.\n"
                   "cluster = %s\n",
                   a->cluster);
     for (const struct holder *h = a->holders; h < a->holders + a->count; h++) {
@@ -303,6 +338,36 @@ static void describe_node(const struct authority *a, const struct holder *h, str
     cb_buf_printf(out, "\nhttp = 127.0.0.1:%d\n", h->address.port + 2);
 }
 
+/* Appends the revocation list, unless no name is revoked. */
+static bool append_list(const struct authority *a, struct cb_buf *out)
+{
+    const char **names = cb_calloc(a->count, sizeof *names);
+    size_t n = 0;
+    for (const struct holder *h = a->holders; h < a->holders + a->count; h++) {
+        if (h->role == TLS_ROLE_NONE) {
+            names[n++] = h->name;
+        }
+    }
+    bool ok = n == 0 || tls_issue_list(cb_buf_span(&a->ca), names, n, (uint64_t)time(NULL), out);
+    cb_free(names);
+    return ok;
+}
+
+static bool refuse_ca(const struct authority *a, struct cb_buf *error)
+{
+    cb_buf_printf(error, "ca.key and ca.crt in %s are corrupt, expired or do not match", a->dir);
+    return false;
+}
+
+bool authority_issue_list(const struct authority *a, struct cb_buf *error)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    bool ok = append_list(a, &text) ? put(a, AUTHORITY_LIST, cb_buf_span(&text), error)
+                                    : refuse_ca(a, error);
+    cb_buf_fini(&text);
+    return ok;
+}
+
 static bool append_part(const struct authority *a,
                         const struct holder *h,
                         enum tls_role role,
@@ -320,7 +385,7 @@ static bool append_part(const struct authority *a,
         (void)list_nodes(a, "nodes", NULL, out);
     }
     const char *host = role == TLS_ROLE_NODE ? h->address.host : NULL;
-    return tls_issue(cb_buf_span(&a->ca), &id, host, validity, out);
+    return tls_issue(cb_buf_span(&a->ca), &id, host, validity, out) && append_list(a, out);
 }
 
 static void tell(const struct authority *a, const struct holder *h, time_t until)
@@ -340,6 +405,9 @@ bool authority_issue(const struct authority *a,
                      uint64_t days,
                      struct cb_buf *error)
 {
+    if (h->role == TLS_ROLE_NONE) {
+        return refuse_revoked(h, error);
+    }
     struct cb_buf text = CB_BUF_NULL;
     struct tls_validity validity = lasting(days);
     uint64_t ca_until_s = tls_issue_expires_s(cb_buf_span(&a->ca));
@@ -353,11 +421,8 @@ bool authority_issue(const struct authority *a,
              append_part(a, h, TLS_ROLE_OPERATOR, validity, &text);
     }
     cb_buf_append_str(&text, "[end]\n");
-    if (!ok) {
-        cb_buf_printf(error, "ca.key and ca.crt in %s are corrupt, expired or do not match",
-                      a->dir);
-    }
-    ok = ok && put(a, files_path("%s.bundle", h->name).text, cb_buf_span(&text), error);
+    ok = ok ? put(a, files_path("%s.bundle", h->name).text, cb_buf_span(&text), error)
+            : refuse_ca(a, error);
     if (ok) {
         tell(a, h, (time_t)validity.until_s);
     }

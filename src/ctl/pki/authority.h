@@ -1,5 +1,5 @@
-/* The directory of a cluster's CA: ca.key, ca.crt, the list holders.conf, and NAME.bundle for each
- * holder of a certificate.
+/* The directory of a cluster's CA: ca.key, ca.crt, the list holders.conf, NAME.bundle for each
+ * holder of a certificate, and revoked.crl once a holder is revoked.
  *
  * Owns:     the directory, which stays locked until the process ends.
  * Threads:  one.
@@ -11,9 +11,10 @@
 #include "common/tls/tls.h"
 
 #define AUTHORITY_DAYS 7300 /* to change a CA is work on every host */
+#define AUTHORITY_LIST "revoked.crl"
 
 struct holder {
-    enum tls_role role;
+    enum tls_role role; /* TLS_ROLE_NONE: the name is revoked */
     char name[TLS_NAME_MAX];
     char ns[CB_NAMESPACE_NAME_MAX + 1]; /* as in struct tls_identity */
     struct cb_addr address;             /* of a node */
@@ -38,6 +39,9 @@ const struct holder *authority_add(struct authority *a,
                                    const char *text,
                                    struct cb_buf *error);
 const struct holder *authority_find(const struct authority *a, const char *name);
+/* Marks a name as revoked, whether or not it is known. */
+CB_MUST_USE bool authority_revoke(struct authority *a, const char *name, struct cb_buf *error);
+bool authority_has_node(const struct authority *a);
 
 /* Creates the directory, and a CA in memory. Fails if the directory already has a CA. */
 CB_MUST_USE bool authority_create(struct authority *a, struct cb_buf *error);
@@ -52,5 +56,7 @@ CB_MUST_USE bool authority_issue(const struct authority *a,
                                  const struct holder *h,
                                  uint64_t days,
                                  struct cb_buf *error);
+/* Writes AUTHORITY_LIST with all revoked names. */
+CB_MUST_USE bool authority_issue_list(const struct authority *a, struct cb_buf *error);
 
 #endif

@@ -32,6 +32,7 @@ ROWS = {
     "cluster new": ("ca n1=127.0.0.1", [0], "n1.bundle"),
     "cluster bundle": ("--dir ca proxy web", [0], "web.bundle"),
     "cluster renew": ("--dir ca", [0], "web.bundle"),
+    "cluster revoke": ("--dir ca admin", [0], "revoked.crl"),
     "install": ("ca/web.bundle --root .", [0], "Using cluster ca"),
     "tubes": ("", [0], "{tube}"),
     "jobs": ("{tube}", [0], "{tube}"),

@@ -63,6 +63,31 @@ class ClusterRenew(Entry):
         check_bundles(self.c, self.c.tls.ca, *self.before)
 
 
+class ClusterRevoke(Entry):
+    """Two runs at once are for two names, so that a lost update of the list shows."""
+
+    command = "cluster revoke"
+
+    def __init__(self, c, way):
+        super().__init__(c, way)
+        self.ca = c.dir / self.name
+        c.tool("cluster", "new", self.name, "n1=a", "n2=b", "n3=c")
+
+    def holder(self, nth):
+        return f"n{nth + 1 if self.way == 'at once' else 1}"
+
+    def arguments(self, nth):
+        return ["--dir", self.ca, self.holder(nth)]
+
+    def verify(self, results):
+        names = {self.holder(nth) for nth in range(len(results))}
+        equal(set(re.findall(r"(?m)^revoked = (.*)", (self.ca / "holders.conf").read_text())), names, "revoked names")
+        listed = subprocess.run(["openssl", "crl", "-text", "-in", self.ca / "revoked.crl"], check=True,
+                                capture_output=True, text=True).stdout
+        equal(listed.count("Serial Number"), len(names), "entries of the list")
+        check_bundles(self.c, self.ca, "n3", "admin")
+
+
 class Install(Entry):
     """Installs a renewed bundle on the host of a running member, which must then restart with its data."""
 
@@ -136,4 +161,4 @@ class Serve(Entry):
             equal(counts[f"current-jobs-{state}"], len(jobs), f"{state} jobs")
 
 
-ENTRIES = [ClusterNew, ClusterBundle, ClusterRenew, Install, Dev, Serve]
+ENTRIES = [ClusterNew, ClusterBundle, ClusterRenew, ClusterRevoke, Install, Dev, Serve]

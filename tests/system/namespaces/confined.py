@@ -20,8 +20,8 @@ WHOLE = None  # it concerns the whole cluster, and is refused
 LOCAL = ()  # it uses no cluster
 # The arguments of each command. {id} becomes each foreign job.
 COMMANDS = {
-    **dict.fromkeys(["serve", "dev", "cluster new", "cluster bundle", "cluster renew", "install", "verify", "recover",
-                     "set-aside", "help"], LOCAL),
+    **dict.fromkeys(["serve", "dev", "cluster new", "cluster bundle", "cluster renew", "cluster revoke", "install",
+                     "verify", "recover", "set-aside", "help"], LOCAL),
     **dict.fromkeys(["doctor", "can-stop", "stop-safely", "upgrade-plan", "compact", "backup", "restore", "import",
                      "export", "migrate start", "migrate finish", "member list", "member add", "member remove",
                      "member move", "member replace", "transfer-leader", "bench", "namespace set"], WHOLE),

@@ -1,4 +1,4 @@
-/* The commands 'cluster new', 'cluster bundle' and 'cluster renew'. */
+/* The commands 'cluster new', 'cluster bundle', 'cluster renew' and 'cluster revoke'. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +9,7 @@
 struct ca_options {
     const char *dir;
     uint64_t days;
+    bool is_forced;
 };
 
 static void free_authority(void *a)
@@ -34,7 +35,7 @@ static bool issue_all(struct cli *cli, const struct authority *a)
 {
     bool ok = true;
     for (size_t i = 0; ok && i < a->count; i++) {
-        ok = issue(cli, a, &a->holders[i]);
+        ok = a->holders[i].role == TLS_ROLE_NONE || issue(cli, a, &a->holders[i]);
     }
     return ok;
 }
@@ -132,6 +133,49 @@ static enum cli_exit run_renew(struct cli *cli)
     return CLI_DONE;
 }
 
+static enum cli_exit run_revoke(struct cli *cli)
+{
+    const struct ca_options *o = cli->options;
+    const char *name = cli->operands[0];
+    struct authority *a = authority_of(cli, ".");
+    if (!authority_open(a, &cli->error)) {
+        return CLI_FAILED;
+    }
+    const struct holder *h = authority_find(a, name);
+    bool is_known = h != NULL;
+    bool is_node = is_known && h->role == TLS_ROLE_NODE;
+    if (!authority_revoke(a, name, &cli->error)) {
+        return CLI_USAGE;
+    }
+    if (!is_known && !o->is_forced) {
+        cb_buf_printf(&cli->error,
+                      "'%s' is not in %s/holders.conf; if it was deleted from there, add --force",
+                      name, a->dir);
+        return CLI_FAILED;
+    }
+    if (!authority_has_node(a)) {
+        cb_buf_printf(&cli->error,
+                      "%s is the only node; first run 'coolbeans cluster bundle node NAME=HOST' "
+                      "for its replacement",
+                      name);
+        return CLI_FAILED;
+    }
+    /* In this order, an interrupted run cannot leave a list that a later one would shorten. */
+    if (!authority_save(a, &cli->error) || !authority_issue_list(a, &cli->error)) {
+        return CLI_FAILED;
+    }
+    printf("%s/" AUTHORITY_LIST ": revokes %s in the cluster %s\n\n"
+           "Its bundles work until you copy that file to each host, and there run:\n"
+           "    sudo coolbeans install " AUTHORITY_LIST "\n",
+           a->dir, name, a->cluster);
+    if (is_node) {
+        printf("That also disconnects the node %s and its proxy. If it is still a member, replace "
+               "it with 'coolbeans member replace'.\n",
+               name);
+    }
+    return CLI_DONE;
+}
+
 static const struct cb_option ca_flags[] = {
     {CLI_OPTION(ca_options, dir, "dir", STRING, "DIR"),
      .help = "the directory of the CA and the bundles (default: ./NAME for a new cluster, "
@@ -184,4 +228,25 @@ const struct cli_command cmd_cluster_renew = {
     .effect = CLI_CHANGES,
     CLI_OPTIONS(ca_options, ca_flags),
     .run = run_renew,
+};
+
+static const struct cb_option revoke_flags[] = {
+    {CLI_OPTION(ca_options, dir, "dir", STRING, "DIR"),
+     .help = "the directory of the CA (default: the current directory)"},
+    {CLI_OPTION(ca_options, is_forced, "force", FLAG, NULL),
+     .help = "accept a name that is not in holders.conf"},
+};
+
+const struct cli_command cmd_cluster_revoke = {
+    .name = "cluster revoke",
+    .operands = "NAME",
+    .least = 1,
+    .most = 1,
+    .summary = "revoke every bundle that was issued to a name",
+    .description = "Adds NAME to the revocation list " AUTHORITY_LIST ", which takes effect when "
+                   "you install it on each host. The name can never be used again.",
+    .examples = "coolbeans cluster revoke --dir prod shop-ci",
+    .effect = CLI_CHANGES,
+    CLI_OPTIONS(ca_options, revoke_flags),
+    .run = run_revoke,
 };

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/sys/cb_config.h"
+#include "common/tls/tls_issue.h"
 #include "ctl/cmd/setup/install_units.h"
 
 /* --- reading --- */
@@ -142,7 +143,7 @@ static bool record_pending(const struct install *in, const struct install_daemon
 {
     bool must_restart = !d->has_tls || is_changed(d, "cluster") ||
                         (is_changed(d, "join") && install_current(d, "cluster").value[0] == '\0');
-    bool is_current = files_has_text(d->cert_path.text, d->part.pem) &&
+    bool is_current = files_has_text(d->cert_path.text, cb_buf_span(&d->identity)) &&
                       files_has_text(d->conf_path.text, cb_buf_span(&d->conf));
     return !d->has_unit || (is_current && !must_restart) ||
            files_write(pending(in, d, must_restart ? "restart" : "reload").text, cb_span_str(""),
@@ -191,7 +192,7 @@ static bool write_daemon(struct install *in, struct install_daemon *d)
     if (files_exist(d->env_path.text)) {
         printf("note: the flags in %s override %s\n", d->env_path.text, d->conf_path.text);
     }
-    return put(in, d->cert_path.text, d->part.pem, 0640) &&
+    return put(in, d->cert_path.text, cb_buf_span(&d->identity), 0640) &&
            put(in, d->conf_path.text, cb_buf_span(&d->conf), 0644);
 }
 
@@ -212,9 +213,10 @@ static bool write_operator(struct install *in)
     struct setting ca = settings_get(conf, "tls-ca");
     struct cb_buf text = CB_BUF_NULL;
     compose_operator(in, settings_get(conf, "tls-mode").value, &text);
-    bool ok = (ca.value[0] == '\0' || files_read(ca.value, &text, in->error)) &&
-              put(in, bundle_host_path(in->config_dir.text, TLS_ROLE_OPERATOR).text,
-                  cb_buf_span(&text), 0600);
+    bool ok = ca.value[0] == '\0' || files_read(ca.value, &text, in->error);
+    (void)tls_issue_merge_lists(&text, cb_buf_span(&in->node->identity), CB_SPAN_NULL);
+    ok = ok && put(in, bundle_host_path(in->config_dir.text, TLS_ROLE_OPERATOR).text,
+                   cb_buf_span(&text), 0600);
     cb_buf_fini(&text);
     return ok;
 }
@@ -295,6 +297,7 @@ static bool install_on_host(struct install *in)
     end += in->count;
     for (struct install_daemon *d = in->daemons; ok && d < end; d++) {
         install_conf_compose(in, d);
+        install_list_keep(d);
         d->is_port_claimed = d->role == TLS_ROLE_PROXY && install_host_is_port_claimed(d);
         ok = install_conf_check(in, d);
     }
@@ -334,6 +337,37 @@ static bool install_for_user(struct install *in)
     return ok;
 }
 
+static bool install_list(struct install *in, struct cb_span list)
+{
+    struct cb_buf texts[TLS_ROLE_NODE + 1] = {0};
+    if (in->options->mode != NULL || in->options->is_fresh) {
+        cb_buf_append_str(in->error, "--tls-mode and --fresh need a bundle, not a revocation list");
+        return false;
+    }
+    bool ok = find_root(in) && check_privileges(in) && lock(in);
+    for (enum tls_role role = TLS_ROLE_NODE; ok && role >= TLS_ROLE_PROXY; role--) {
+        ok = install_list_add(in, role, list, &texts[role]);
+    }
+    if (ok && cb_buf_len(&texts[TLS_ROLE_NODE]) + cb_buf_len(&texts[TLS_ROLE_PROXY]) == 0) {
+        cb_buf_printf(in->error, "%s has no installed bundle; run this on the cluster's hosts",
+                      in->config_dir.text);
+        ok = false;
+    }
+    ok = ok && find_group(in);
+    for (enum tls_role role = TLS_ROLE_NODE; role >= TLS_ROLE_PROXY; role--) {
+        ok = ok && (cb_buf_len(&texts[role]) == 0 ||
+                    put(in, bundle_host_path(in->config_dir.text, role).text,
+                        cb_buf_span(&texts[role]), role == TLS_ROLE_OPERATOR ? 0600 : 0640));
+        cb_buf_fini(&texts[role]);
+    }
+    if (ok) {
+        puts(in->has_changed ? "The daemons apply the list within seconds. After the last host, "
+                               "check with 'coolbeans doctor'."
+                             : "This list is already installed; nothing was changed.");
+    }
+    return ok;
+}
+
 static void install_fini(void *data)
 {
     struct install *in = data;
@@ -341,7 +375,22 @@ static void install_fini(void *data)
         cb_buf_fini(&in->daemons[i].old_conf);
         cb_buf_fini(&in->daemons[i].conf);
         cb_buf_fini(&in->daemons[i].env);
+        cb_buf_fini(&in->daemons[i].identity);
     }
+}
+
+static bool install_bundle(struct install *in, struct cb_span text)
+{
+    if (!bundle_parse(&in->bundle, text)) {
+        cb_buf_printf(in->error,
+                      "%s is not a complete bundle or revocation list from 'coolbeans cluster'",
+                      in->bundle_path);
+        return false;
+    }
+    bool is_for_host =
+        in->bundle.parts[TLS_ROLE_NODE].pem.len > 0 || in->bundle.parts[TLS_ROLE_PROXY].pem.len > 0;
+    return check_certificates(in) && find_root(in) &&
+           (is_for_host ? install_on_host(in) : install_for_user(in));
 }
 
 static enum cli_exit run_install(struct cli *cli)
@@ -353,15 +402,8 @@ static enum cli_exit run_install(struct cli *cli)
     in->options = cli->options;
     in->bundle_path = cli->operands[0];
     bool ok = files_read(in->bundle_path, &text, in->error);
-    if (ok && !bundle_parse(&in->bundle, cb_buf_span(&text))) {
-        cb_buf_printf(in->error, "%s is not a complete bundle from 'coolbeans cluster'",
-                      in->bundle_path);
-        ok = false;
-    }
-    bool is_for_host =
-        in->bundle.parts[TLS_ROLE_NODE].pem.len > 0 || in->bundle.parts[TLS_ROLE_PROXY].pem.len > 0;
-    ok = ok && check_certificates(in) && find_root(in) &&
-         (is_for_host ? install_on_host(in) : install_for_user(in));
+    struct cb_span file = cb_buf_span(&text);
+    ok = ok && (tls_issue_is_list(file) ? install_list(in, file) : install_bundle(in, file));
     cb_buf_fini(&text);
     return ok ? CLI_DONE : CLI_FAILED;
 }
@@ -390,6 +432,7 @@ const struct cli_command cmd_install = {
         "replaces "
         "the cluster of one that the package starts, unless that holds jobs. Running it again "
         "changes nothing.\n"
+        "Given the list from 'cluster revoke' instead, it adds that to the installed bundle.\n"
         "Run from an unpacked tarball, it also creates the user coolbeans and the systemd units.\n"
         "An operator's bundle goes to ~/.config/coolbeans, where all commands find it. "
         "Set COOLBEANS_IDENTITY=FILE to use another bundle, or COOLBEANS_IDENTITY=none to connect "

@@ -29,6 +29,7 @@ struct install_daemon {
     struct path conf_path, cert_path, state_path;
     struct path env_path; /* flags of release 0.1.0, which override the file */
     struct cb_buf old_conf, conf, env;
+    struct cb_buf identity; /* the next content of cert_path */
     bool has_unit;
     bool was_active;
     bool has_tls;         /* it already uses TLS, and keeps those settings */
@@ -82,6 +83,18 @@ CB_MUST_USE bool install_plan(struct install *in);
 void install_conf_compose(const struct install *in, struct install_daemon *d);
 /* Runs the daemon's --check-config on d->conf and the bundle's certificate. */
 CB_MUST_USE bool install_conf_check(const struct install *in, const struct install_daemon *d);
+
+/* ---- install_list.c ---- */
+
+/* Composes d->identity from the bundle and the installed revocation lists, which a bundle from
+ * before a revocation must not remove. Call it after install_conf_compose. */
+void install_list_keep(struct install_daemon *d);
+/* Appends the installed identity of `role` to `out`, with `list` added. Appends nothing if this
+ * host does not use TLS in that role. Changes nothing. */
+CB_MUST_USE bool install_list_add(const struct install *in,
+                                  enum tls_role role,
+                                  struct cb_span list,
+                                  struct cb_buf *out);
 
 /* ---- install_data.c ---- */
 

@@ -1,0 +1,54 @@
+/* Adds revocation lists to a host's identity files. Unlike a file or a setting of their own, lists
+ * in that place need no reload, and every earlier release still starts with them. */
+#include "common/sys/cb_file.h"
+#include "common/tls/tls_issue.h"
+#include "ctl/cmd/setup/install.h"
+
+/* During a change of CA, the lists of both CAs count. */
+static bool merge(struct cb_buf *identity, struct cb_span lists, struct cb_span conf)
+{
+    struct cb_buf cas = CB_BUF_NULL;
+    (void)!cb_file_read(settings_get(conf, "tls-ca").value, TLS_FILE_MAX, &cas); /* optional */
+    bool ok = tls_issue_merge_lists(identity, lists, cb_buf_span(&cas));
+    cb_buf_fini(&cas);
+    return ok;
+}
+
+void install_list_keep(struct install_daemon *d)
+{
+    struct cb_buf installed = CB_BUF_NULL;
+    (void)!cb_file_read(d->cert_path.text, TLS_FILE_MAX, &installed); /* there may be none yet */
+    cb_buf_append(&d->identity, d->part.pem.ptr, d->part.pem.len);
+    (void)merge(&d->identity, cb_buf_span(&installed), cb_buf_span(&d->conf));
+    cb_buf_fini(&installed);
+}
+
+bool install_list_add(const struct install *in,
+                      enum tls_role role,
+                      struct cb_span list,
+                      struct cb_buf *out)
+{
+    struct path path = bundle_host_path(in->config_dir.text, role);
+    struct path conf_path = files_path("%s/%s.conf", in->config_dir.text, tls_role_name(role));
+    struct cb_buf conf = CB_BUF_NULL;
+    bool ok = !files_exist(conf_path.text) || files_read(conf_path.text, &conf, in->error);
+    struct setting cert = settings_get(cb_buf_span(&conf), "tls-cert");
+    if (ok && cert.value[0] != '\0' && strcmp(cert.value, path.text) != 0) {
+        cb_buf_printf(in->error,
+                      "tls-cert in %s is not an installed bundle; append %s to the file %s instead",
+                      conf_path.text, in->bundle_path, cert.value);
+        ok = false;
+    }
+    if (ok && (role == TLS_ROLE_OPERATOR ? files_exist(path.text) : cert.value[0] != '\0')) {
+        ok = files_read(path.text, out, in->error);
+        if (ok && !merge(out, list, cb_buf_span(&conf))) {
+            cb_buf_printf(in->error,
+                          "%s is corrupt, or is not signed by the CA in %s; use the list of this "
+                          "host's cluster",
+                          in->bundle_path, path.text);
+            ok = false;
+        }
+    }
+    cb_buf_fini(&conf);
+    return ok;
+}
