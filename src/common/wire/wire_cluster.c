@@ -119,6 +119,14 @@ static const struct wire_field status_counter_fields[] = {
 };
 static const struct wire_table status_counter = WIRE_TABLE(counter, status_counter_fields, NULL);
 
+static const struct wire_field trust_fields[] = {
+    [1] = WIRE_FIELD(cb_trust, cas),
+    [2] = WIRE_FIELD(cb_trust, revoked),
+    [3] = WIRE_FIELD(cb_trust, digest),
+    [4] = WIRE_FIELD(cb_trust, ignored),
+};
+static const struct wire_table trust = WIRE_TABLE(trust, trust_fields, NULL);
+
 static const struct wire_field proxy_fields[] = {
     [1] = WIRE_FIELD(wire_proxy, name),
     [2] = WIRE_FIELD(wire_proxy, address),
@@ -142,6 +150,7 @@ static const struct wire_field proxy_fields[] = {
     [20] = WIRE_FIELD(wire_proxy, migrate_quiet_s),
     [21] = WIRE_FIELD(wire_proxy, installation),
     [22] = WIRE_FIELD(wire_proxy, previous_cluster),
+    [23] = WIRE_OPTIONAL(wire_proxy, trust, trust),
 };
 /* A proxy leaves the name and the address of its profile empty, which pays for the tags. */
 _Static_assert(sizeof(struct wire_proxy) <= CB_PROXY_PROFILE_MAX, "the largest profile fits");
@@ -193,6 +202,7 @@ static const struct wire_field status_fields[] = {
     [32] = WIRE_GROWING(wire_status, locked_out, CB_SESSIONS_MAX, locked_out),
     [33] = WIRE_FIELD(wire_status, installation),
     [34] = WIRE_FIELD(wire_status, data_dir),
+    [35] = WIRE_OPTIONAL(wire_status, trust, trust),
 };
 static const struct wire_table status = WIRE_TABLE(status_reply, status_fields, NULL);
 

@@ -16,6 +16,7 @@
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
+#include "common/base/cb_trust.h"
 #include "common/sys/cb_advice.h"
 #include "common/sys/cb_pending.h"
 #include "common/wire/wire_error.h"
@@ -67,6 +68,7 @@ struct wire_proxy {
     uint64_t migrate_source, migrate_total_jobs, migrate_quiet_s;
     char installation[CB_INSTALLATION_MAX];
     uint64_t previous_cluster;
+    struct cb_trust trust;
 };
 
 /* StatusRequest has no fields: its bytes are none, and whatever comes is accepted. */
@@ -107,6 +109,7 @@ struct wire_status {
     uint32_t n_locked_out, cap_locked_out;
     char installation[CB_INSTALLATION_MAX];
     char data_dir[WIRE_DATA_DIR_MAX];
+    struct cb_trust trust;
     struct wire_arena *arena; /* decode only */
 };
 

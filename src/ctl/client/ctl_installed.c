@@ -110,6 +110,11 @@ const char *ctl_installed_namespace(void)
     return ns[0] != '\0' ? ns : NULL;
 }
 
+struct cb_trust ctl_installed_trust(void)
+{
+    return tls_trust(rpc_tls());
+}
+
 void ctl_installed_renew(void)
 {
     struct cb_buf text = CB_BUF_NULL;

@@ -7,6 +7,7 @@
 #define CB_CTL_CLIENT_CTL_INSTALLED_H
 
 #include "common/base/cb_limits.h"
+#include "common/base/cb_trust.h"
 #include "ctl/pki/files.h"
 #include "ctl/pki/settings.h"
 
@@ -37,6 +38,8 @@ bool ctl_installed_is_viewer(void);
 bool ctl_installed_is_operator(void);
 /* Returns the namespace that it is limited to, or NULL. */
 const char *ctl_installed_namespace(void);
+/* Returns all zeros if no identity is in use. */
+struct cb_trust ctl_installed_trust(void);
 /* For a command that runs for months: loads that certificate again if its file has changed. An
  * invalid replacement is logged and ignored. */
 void ctl_installed_renew(void);

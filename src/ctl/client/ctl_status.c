@@ -50,6 +50,7 @@ static void take_reply(struct ctl_member *m, const struct wire_status *r)
         check_place(m, r);
     }
     m->pending = r->pending;
+    m->trust = r->trust;
     memcpy(m->tls_mode, r->tls_mode, sizeof(m->tls_mode));
     m->installation = cb_installation_parse(r->installation);
     memcpy(m->data_dir, r->data_dir, sizeof(m->data_dir));

@@ -56,6 +56,7 @@ struct ctl_member {
     char misplaced[CB_WAITS_TEXT_MAX + 1]; /* it replied at another member's address: a message */
     char tls_mode[WIRE_TLS_MODE_MAX];      /* empty: no TLS, or a release that does not report it */
     struct cb_pending pending;
+    struct cb_trust trust;
     enum cb_installation installation;
     char data_dir[WIRE_DATA_DIR_MAX]; /* empty: unknown */
     uint64_t replied_id;              /* differs from `id` if another node has taken its address */

@@ -127,6 +127,7 @@ void report_status(struct report *r, struct wire_status *out)
         cb_pending_note_tls(&out->pending, tls_rejection(rpc_tls()));
     }
     (void)snprintf(out->tls_mode, sizeof(out->tls_mode), "%s", tls_mode_text(rpc_tls()));
+    out->trust = tls_trust(rpc_tls());
     fill_installation(r, out);
     fill_core(r->core, out);
     out->serving = out->serving && !replica_is_disputed(r->replica);

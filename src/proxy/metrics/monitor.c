@@ -55,6 +55,7 @@ void monitor_update_profile(struct monitor *m)
         .certificate_renew_by_s = first_renewal_s(c),
         .pending = *cb_pending_poll(c->pending),
         .max_job_size = *c->job_size_max,
+        .trust = tls_trust(c->tls),
     };
     cb_pending_note_tls(&profile.pending, tls_rejection(c->tls));
     cb_pending_note_tls(&profile.pending, tls_rejection(*c->client_tls));

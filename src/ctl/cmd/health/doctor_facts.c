@@ -6,6 +6,7 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_clock.h"
+#include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_repair.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_queue.h"
@@ -113,6 +114,7 @@ void doctor_facts_gather(struct doctor_facts *f,
     *f = (struct doctor_facts){.now_s = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S};
     ctl_status_ask_closely(&f->status, t->v, t->n, ctl_targets_timeout_ms(t));
     f->status.given_nodes = given_nodes;
+    f->own_trust = ctl_installed_trust();
     ctl_repair_find_moved(&f->status, ctl_targets_timeout_ms(t));
     for (unsigned i = 0; i < f->status.n; i++) {
         f->members[i] = member_of(&f->status.members[i]);

@@ -48,6 +48,7 @@ struct doctor_facts {
     bool is_forgetting;           /* that number rose while it was watched */
     struct ctl_largest largest;
     struct ctl_history_survey history; /* empty unless the caller fills it */
+    struct cb_trust own_trust;         /* of this tool's identity */
 };
 
 /* `given_nodes` is the value of --nodes, or NULL. */

@@ -66,6 +66,37 @@ found(const struct visit *v, const struct doctor_check *check, const char *seen,
 
 /* ---- members and proxies alike ---- */
 
+/* Returns the trust with the most revocations among the members, the proxies and this tool. */
+static const struct cb_trust *most_revoked(const struct doctor_facts *f)
+{
+    const struct cb_trust *most = &f->own_trust;
+    for (unsigned i = 0; i < f->status.n + f->n_proxies; i++) {
+        const struct cb_trust *t =
+            i < f->status.n ? &f->status.members[i].trust : &f->proxies[i - f->status.n].trust;
+        most = t->revoked > most->revoked ? t : most;
+    }
+    return most;
+}
+
+static void judge_trust(const struct visit *v, const struct cb_trust *t)
+{
+    const struct cb_trust *most = most_revoked(v->facts);
+    if (t->cas > 0 && t->digest != most->digest) {
+        found(v, &check_revocation_missing,
+              "it lacks some of the %u revocations that are known elsewhere", most->revoked);
+    }
+    /* A proxy's report is also missing if only the leader is older. */
+    if (t->cas == 0 && most->revoked > 0 && !v->is_proxy) {
+        found(v, &check_revocation_unsupported, "its release cannot enforce revocation lists");
+    }
+    if (t->ignored > 0) {
+        found(v, &check_revocation_ignored, "revocation lists without effect: %u", t->ignored);
+    }
+    if (t->cas > 1) {
+        found(v, &check_several_cas, "it trusts %u CAs", t->cas);
+    }
+}
+
 static void judge_use(const struct visit *v,
                       const struct doctor_check *check,
                       uint64_t used,
@@ -408,6 +439,7 @@ judge_member(const struct visit *v, const struct ctl_member *m, const struct doc
     judge_disk(v, m, d);
     judge_limits(v, d);
     judge_settings(v, m, d);
+    judge_trust(v, &m->trust);
     judge_certificate(v, d->certificate_expires_s, d->certificate_renew_by_s);
 }
 
@@ -479,6 +511,7 @@ static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
     judge_version(v, p->version);
     judge_use(v, &check_clients, p->clients, p->clients_limit, "client connections");
     judge_memory(v, p->memory_bytes, p->memory_limit_bytes);
+    judge_trust(v, &p->trust);
     judge_certificate(v, p->certificate_expires_s, p->certificate_renew_by_s);
 }
 

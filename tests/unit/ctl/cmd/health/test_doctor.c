@@ -217,6 +217,27 @@ static void faults_of_proxies(void **state)
     expect("p:1 certificate_expired, p:1 clients");
 }
 
+static void revocations_that_are_not_in_effect(void **state)
+{
+    (void)state;
+    const struct cb_trust none = {.cas = 1}, two = {.cas = 1, .revoked = 2, .digest = 7};
+    healthy(3);
+    n1->trust = n2->trust = proxy.trust = none;
+    expect(""); /* n3 is older, but nothing is revoked */
+    n1->trust = two;
+    n2->trust = proxy.trust = none;
+    expect("n2 revocation_missing, n3 revocation_unsupported, p:1 revocation_missing");
+    n1->trust = n2->trust = n3->trust = two;
+    n2->trust.digest++;
+    expect("n2 revocation_missing");
+    n1->trust = n2->trust = n3->trust = two;
+    facts.own_trust = (struct cb_trust){.revoked = 3, .digest = 9};
+    expect("n1 revocation_missing, n2 revocation_missing, n3 revocation_missing");
+    n1->trust.cas = 2;
+    proxy.trust = (struct cb_trust){.cas = 1, .ignored = 1};
+    expect("p:1 revocation_ignored, n1 several_cas");
+}
+
 static void settings_that_are_unsafe_unequal_or_pending(void **state)
 {
     (void)state;
@@ -500,6 +521,7 @@ int main(void)
         cmocka_unit_test(faults_of_members),
         cmocka_unit_test(resources_on_both_sides_of_their_bounds),
         cmocka_unit_test(faults_of_proxies),
+        cmocka_unit_test(revocations_that_are_not_in_effect),
         cmocka_unit_test(settings_that_are_unsafe_unequal_or_pending),
         cmocka_unit_test(a_fix_names_the_host_of_a_proxy),
         cmocka_unit_test(a_fix_follows_the_installation),
