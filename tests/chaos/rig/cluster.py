@@ -88,7 +88,8 @@ class Rig:
     def replace(self, name):
         """By a new node of the same name at the same address, with a new id and nothing on its disk."""
         self.nodes[name].kill()
-        shutil.rmtree(self.disks[name].data)
+        for path in self.disks[name].data.iterdir():  # the directory itself can be a mount point
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
         self.cluster.joiners.add(name)
         self.nodes[name].start()
         words = [self.bin / "coolbeans", "replace", name, f"{name}={self.net.hosts[name]}:{GRPC}", "--nodes", self.grpc()]

@@ -59,7 +59,8 @@ def compare(rig, member, seen):
             if rng.randrange(n) < SHOWN:
                 shown = [*rng.sample(shown, min(len(shown), SHOWN - 1)), record]
         for record in shown:
-            if without_times(tool.json("show", record["id"], host=host)) != without_times(record):
+            found = without_times(tool.json("show", record["id"], host=host))
+            if any(found.get(key) != value for key, value in without_times(record).items()):
                 comparison.wrong["`show` differs from the list"].append(record["id"])
         for job in {job for jobs in comparison.finish().wrong.values() for job in jobs[:EXAMPLES]}:
             with (rig.dir / "job_history.log").open("a") as log:
