@@ -46,6 +46,7 @@ struct wire_history_page {
     struct wire_record *records;
     uint32_t n_records, cap_records;
     uint64_t next, complete_since_ms, kept_ms, applied_ms, keep_changed_ms, oldest_open_ms;
+    uint64_t removed_position;
     char trouble[WIRE_HISTORY_TROUBLE_MAX];
     struct wire_arena *arena;
 };

@@ -11,6 +11,7 @@
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
 #include "node/history/history_collector.h"
+#include "node/jsm/jsm_namespace.h"
 
 #define TICK_MS 200
 /* Events wait this long, so that most jobs end within one batch and are written only once. */
@@ -144,10 +145,16 @@ static void take_call(struct history *h, const struct jsm *m)
     struct history_question *q = &h->call->question;
     cb_list_remove(first);
     h->n_calls--;
+    const struct replica_view *view = core_view(h->config.core);
+    q->has_no_leader = view->role == REPLICA_LEADER
+                           ? !proposer_is_serving(core_proposer(h->config.core))
+                           : view->leader_id == 0;
     for (uint32_t i = 0; i < q->query.n_ids; i++) {
         struct jsm_job_view job;
         q->exists[i] = jsm_read_job(m, q->query.ids[i], &job);
-        q->is_outside[i] = q->exists[i] && !cb_namespace_contains(cb_span_str(q->ns), job.tube);
+        q->is_letter[i] = q->exists[i] && jsm_namespace_has_letter(m, cb_span_str(q->ns), &job);
+        q->is_outside[i] = q->exists[i] && !q->is_letter[i] &&
+                           !cb_namespace_contains(cb_span_str(q->ns), job.tube);
         q->created_ms[i] = q->exists[i] ? history_created_ms(jsm_stamp_ns(m) - job.age_ns) : 0;
     }
 }
@@ -171,7 +178,10 @@ static void start_task(struct history *h)
         cb_clamp(core_memory_free(core) / BATCHES_IN_ROOM, BATCH_MIN, BATCH_MAX);
     t->cluster = *h->config.cluster;
     t->mode = mode_of(h, budget);
-    t->bytes_max = cb_min(*h->config.bytes_max, budget.bytes_max);
+    /* A size below the least one is often a mistaken unit, which must cost no records. */
+    t->bytes_max = *h->config.bytes_max < HISTORY_BYTES_MIN
+                       ? budget.bytes_max
+                       : cb_min(*h->config.bytes_max, budget.bytes_max);
     t->does_upkeep = m != NULL && (t->is_behind || now_ms() >= h->upkeep_ms);
     if (t->does_upkeep) {
         h->upkeep_ms = now_ms() + UPKEEP_MS;

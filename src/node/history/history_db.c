@@ -124,7 +124,10 @@ static bool check(struct history_db *db, int result)
         result == SQLITE_CONSTRAINT || result == SQLITE_TOOBIG) {
         history_db_reject(db, sqlite3_errstr(result));
     } else if (result != SQLITE_OK && result != SQLITE_ROW && result != SQLITE_DONE) {
-        fail(db, sqlite3_errstr(result));
+        int cause = result == SQLITE_IOERR || result == SQLITE_CANTOPEN
+                        ? sqlite3_system_errno(db->sqlite)
+                        : 0;
+        fail(db, cause != 0 ? strerror(cause) : sqlite3_errstr(result));
     }
     return db->error[0] == '\0';
 }

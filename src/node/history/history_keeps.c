@@ -2,6 +2,7 @@
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
 
 static struct cb_span pattern_of(const struct history_rule *r)
 {
@@ -58,13 +59,19 @@ bool history_keeps_note_expiry(struct history_keeps *k, struct cb_span tube, uin
     return keep.keep_us > 0;
 }
 
-uint64_t history_keeps_complete_us(const struct history_keeps *k, uint64_t now_us)
+uint64_t
+history_keeps_complete_us(const struct history_keeps *k, struct cb_span ns, uint64_t now_us)
 {
+    uint8_t text[CB_TUBE_NAME_MAX];
+    struct cb_span all = ns.len > 0 ? cb_namespace_join(ns, cb_span_str("*"), text) : CB_SPAN_NULL;
+    size_t inherited = all.len > 0 ? find(k, all) : 0;
     uint64_t complete_us = 0;
     for (size_t i = 0; i < k->n; i++) {
-        const struct history_keep keep = history_keeps_get(k, pattern_of(&k->rules[i]), now_us);
-        complete_us =
-            cb_max(complete_us, keep.complete_us > keep.removed_us ? keep.complete_us : 0);
+        const struct history_keep *keep = &k->rules[i].keep;
+        if (keep->keep_us > 0 && keep->complete_us > cb_excess(now_us, keep->keep_us) &&
+            (i + 1 == inherited || cb_namespace_contains(ns, pattern_of(&k->rules[i])))) {
+            complete_us = cb_max(complete_us, keep->complete_us);
+        }
     }
     return complete_us;
 }

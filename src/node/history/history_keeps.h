@@ -52,8 +52,10 @@ void history_keeps_copy(struct history_keeps *k, const struct history_keeps *fro
 /* Returns what applies to a tube or a pattern at `now_us`. An empty name has no `keep`. */
 struct history_keep
 history_keeps_get(const struct history_keeps *k, struct cb_span name, uint64_t now_us);
-/* Returns the time from which no tube lacks a record that its `keep` has not removed. */
-uint64_t history_keeps_complete_us(const struct history_keeps *k, uint64_t now_us);
+/* Returns the time from which no tube of the namespace lacks a record that its present `keep` would
+ * have. */
+uint64_t
+history_keeps_complete_us(const struct history_keeps *k, struct cb_span ns, uint64_t now_us);
 bool history_keeps_any(const struct history_keeps *k);
 
 #endif

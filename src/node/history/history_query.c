@@ -1,4 +1,6 @@
 /* Answers Jobs.ListHistory. The upkeep lags, so this applies the policies to each record itself. */
+#include <stdio.h>
+
 #include "common/base/cb_math.h"
 #include "common/base/cb_namespace.h"
 #include "node/history/history_store.h"
@@ -13,6 +15,7 @@ struct answer {
     struct history_question *question;
     uint64_t now_ms;
     uint32_t n_records;
+    uint64_t kept_since_us; /* the latest among those records */
 };
 
 static uint64_t to_wall_ms(const struct answer *a, uint64_t cluster_ms)
@@ -34,17 +37,42 @@ static void confine(struct cb_span ns, struct wire_step *step)
     }
 }
 
-static void add(struct answer *a, struct history_record *r)
+/* Removes the steps between a job's move out of the namespace and its return. Returns true if the
+ * last move that the record has leads outside. */
+static bool hide_steps_outside(struct cb_span ns, struct wire_record *f)
+{
+    uint32_t n = 0;
+    bool is_outside = false;
+    for (uint32_t i = 0; i < f->n_steps; i++) {
+        const struct wire_step s = f->steps[i];
+        bool was_outside = is_outside;
+        if (s.kind == CB_STEP_DEAD_LETTERED || s.kind == CB_STEP_REDRIVEN) {
+            is_outside = !cb_namespace_contains(ns, s.text);
+        } else if (cb_step_is_last(s.kind)) {
+            is_outside = false; /* only a job that has ended inside is shown */
+        }
+        f->steps[n] = s;
+        n += !was_outside || !is_outside;
+    }
+    f->n_steps = n;
+    return is_outside;
+}
+
+static void add(struct answer *a, struct history_record *r, bool is_letter)
 {
     struct wire_record *f = &r->fields;
     struct cb_span ns = cb_span_str(a->question->ns);
-    if (!cb_namespace_contains(ns, f->tube)) {
+    bool is_inside = cb_namespace_contains(ns, f->tube);
+    bool has_left = ns.len > 0 && hide_steps_outside(ns, f);
+    if (!is_inside && !(is_letter && has_left)) {
         return;
     }
     history_apply_keep(a->store, r, a->now_ms);
     if (f->n_steps == 0) {
         return;
     }
+    a->kept_since_us =
+        cb_max(a->kept_since_us, history_keeps_get(&a->store->keeps, r->kept_in, 0).on_since_us);
     f->tube = cb_namespace_strip(ns, f->tube);
     f->put_ms = to_wall_ms(a, f->put_ms);
     for (uint32_t i = 0; i < f->n_steps; i++) {
@@ -71,7 +99,7 @@ static uint64_t look_up(struct answer *a)
                            q->query.ids[i]) &&
             history_db_read_record(db, &r) &&
             (!q->exists[i] || r.fields.put_ms == q->created_ms[i])) {
-            add(a, &r);
+            add(a, &r, q->is_letter[i]);
         }
     }
     return 0;
@@ -123,7 +151,7 @@ static uint64_t scan(struct answer *a)
         struct cb_span stored = history_db_bytes(db, 1);
         bytes += stored.len;
         if (has_texts(&q->query, stored) && history_db_read_record(db, &r)) {
-            add(a, &r);
+            add(a, &r, false);
         }
     }
     return 0;
@@ -139,8 +167,12 @@ static uint64_t complete_since_ms(const struct answer *a, const struct history_k
     uint64_t since_ms = cb_max(s->place.since_ms, keep->keep_us > 0 || is_confined
                                                       ? history_untrimmed_since_ms(&s->db, ns)
                                                       : history_db_value(&s->db, SQL_LAST_LOSS));
-    uint64_t kept_us = keep->keep_us > 0 ? keep->complete_us
-                                         : history_keeps_complete_us(&s->keeps, a->now_ms * 1000);
+    /* A job that was found, or that exists, is not concerned by the `keep` of other tubes. */
+    uint64_t kept_us =
+        keep->keep_us > 0 ? keep->complete_us
+        : q->query.n_ids > 0 && (a->n_records > 0 || q->exists[0])
+            ? a->kept_since_us
+            : history_keeps_complete_us(&s->keeps, cb_span_str(q->ns), a->now_ms * 1000);
     since_ms = cb_max(since_ms, (kept_us + 999) / 1000);
     since_ms = cb_max(since_ms, s->trouble[0] != '\0' ? a->now_ms + 1 : 0);
     return since_ms > 0 ? to_wall_ms(a, since_ms) : 0;
@@ -161,12 +193,20 @@ void history_answer(struct history_store *s, struct history_question *q, uint64_
     struct answer a = {.store = s, .question = q, .now_ms = now_ms};
     const struct history_keep keep =
         history_keeps_get(&s->keeps, cb_span_str(q->query.tube), now_ms * 1000);
-    struct wire_history_page end = {.next = q->query.n_ids > 0 ? look_up(&a) : scan(&a),
-                                    .kept_ms = keep.keep_us / 1000,
-                                    .applied_ms = history_place_ms(s),
-                                    .keep_changed_ms = s->keeps.changed_us / 1000};
+    struct wire_history_page end = {
+        .next = q->query.n_ids > 0 ? look_up(&a) : scan(&a),
+        .kept_ms = keep.keep_us / 1000,
+        .applied_ms = history_place_ms(s),
+        .keep_changed_ms = s->keeps.changed_us / 1000,
+        .removed_position =
+            keep.keep_us > 0
+                ? history_keeps_get(&s->keeps, cb_span_str(q->query.tube), 0).removed_us
+                : 0};
     end.complete_since_ms = complete_since_ms(&a, &keep);
     end.oldest_open_ms = oldest_open_ms(&a);
-    memcpy(end.trouble, s->trouble, sizeof(end.trouble));
+    (void)snprintf(end.trouble, sizeof(end.trouble), "%s",
+                   s->trouble[0] == '\0' && q->has_no_leader
+                       ? "it has no leader, and may lack the latest steps"
+                       : s->trouble);
     wire_history_page_encode(&end, &q->page);
 }

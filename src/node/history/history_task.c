@@ -286,7 +286,7 @@ static void take_keeps(struct history_store *s, const struct history_task *t)
 {
     history_keeps_copy(&s->log_keeps, &t->keeps);
     if (!s->is_ahead) {
-        history_keeps_join(&s->keeps, &s->log_keeps, history_place_ms(s) * 1000);
+        history_keeps_join(&s->keeps, &s->log_keeps, 0); /* the log's values have their own past */
         s->are_keeps_stored = false;
         s->next_expiry_ms = 0;
     }
@@ -329,6 +329,7 @@ static void report_trouble(struct history_store *s, const struct history_task *t
 static void answer(struct history_store *s, const struct history_task *t)
 {
     struct history_question *q = t->question;
+    look_for_file(s, t); /* a file that takes no writes can still be read */
     bool is_readable = !s->is_ahead && (s->db.sqlite != NULL || s->has_looked);
     if (is_readable) {
         history_answer(s, q, t->now_ms);

@@ -24,7 +24,9 @@ struct history_question {
     /* For each of the query's ids. */
     bool exists[WIRE_RECORDS_MAX];
     bool is_outside[WIRE_RECORDS_MAX]; /* of the namespace; its record may not know that */
+    bool is_letter[WIRE_RECORDS_MAX];  /* outside, but a dead letter of the namespace */
     uint64_t created_ms[WIRE_RECORDS_MAX];
+    bool has_no_leader; /* so the member may not have applied the latest entries */
 
     struct cb_buf page;
     char failure[WIRE_HISTORY_TROUBLE_MAX]; /* empty: `page` is the answer */

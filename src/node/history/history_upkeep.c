@@ -226,6 +226,7 @@ bool history_trim(struct history_store *s, uint64_t bytes_max)
     uint64_t free_pages = history_db_value(db, SQL_FREE_PAGES);
     bool shrinks = free_pages > FREE_PAGES_MIN &&
                    (pages > pages_max + pages_max / 64 || free_pages > pages / 4);
+    s->has_expired |= shrinks; /* only a checkpoint makes the file shorter */
     bool has_row = shrinks && history_db_run(db, SQL_SHRINK, "");
     while (has_row) { /* it frees a page in each step */
         has_row = history_db_next(db);

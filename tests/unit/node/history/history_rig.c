@@ -180,6 +180,7 @@ static void skip(struct rig_member *m, uint64_t from, uint64_t to)
     for (uint64_t index = from + 1; index <= to; index++) {
         m->missed = rig.log[index].changes_keep ? cb_max(m->missed, index) : m->missed;
     }
+    m->unseen = cb_max(m->unseen, m->missed);
     m->started = to;
 }
 

@@ -40,6 +40,7 @@ struct rig_member {
     uint64_t stored;           /* the last entry that its history has certainly stored */
     uint64_t started;          /* the entry after which it has seen every one */
     uint64_t missed;           /* the last change of `keep` that fell into one of its gaps */
+    uint64_t unseen;           /* the same, but also from before it was a member */
     bool fails_writes;
 };
 
