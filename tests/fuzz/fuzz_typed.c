@@ -27,7 +27,8 @@ static void try_filter(struct cb_span in, struct cb_span body)
 {
     struct ctl_filter f = {0};
     char *text = text_of(in);
-    if (ctl_filter_add_field(&f, text) == NULL && ctl_filter_matches(&f, body, body)) {
+    if (ctl_filter_add_field(&f, text) == NULL &&
+        ctl_filter_matches(&f, body, body.len + body.len % 2, body)) {
         CB_ASSERT(cb_json_path_find(body, cb_span(f.fields[0].path, f.fields[0].path_len)).len >
                       0 ||
                   ctl_payload_has_argument(body, cb_span_str(f.fields[0].text)));

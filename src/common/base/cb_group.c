@@ -60,8 +60,7 @@ static size_t put_utf8(uint8_t *out, uint32_t code)
     return more + 1;
 }
 
-/* Returns the length of the result, which is at most that of `text`. Invalid escapes stay. */
-static size_t unescape(struct cb_span text, uint8_t *out)
+size_t cb_json_unescape(struct cb_span text, uint8_t *out)
 {
     static const uint8_t simple[UINT8_MAX + 1] = {
         ['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
@@ -97,7 +96,7 @@ cb_group_of_body(struct cb_span body, struct cb_span path, uint8_t name[CB_GROUP
         return cb_group_name(value, name);
     }
     uint8_t *plain = cb_malloc(value.len);
-    size_t len = unescape(cb_span(value.ptr + 1, value.len - 2), plain);
+    size_t len = cb_json_unescape(cb_span(value.ptr + 1, value.len - 2), plain);
     value = cb_group_name(cb_span(plain, len), name);
     cb_free(plain);
     return value;

@@ -37,7 +37,7 @@ enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
 #define WIRE_TUBE_NUMBERS(X) \
     X(2, ready) X(3, reserved) X(4, delayed) X(5, buried) X(6, urgent) X(7, puts) X(8, deletes) \
     X(9, watching) X(10, waiting) X(11, pause_left_ms) X(12, oldest_ready_ms) \
-    X(14, dead_letters) X(15, retrying)
+    X(14, dead_letters) X(15, retrying) X(18, bytes)
 #define WIRE_ACTIVITY_NUMBERS(X) \
     X(1, window_ms) X(2, runs) X(3, failures) X(4, wait_p50_us) X(5, wait_p95_us) \
     X(6, wait_p99_us) X(7, run_p50_us) X(8, run_p95_us) X(9, run_p99_us)

@@ -195,6 +195,18 @@ static bool take_namespace(struct cli *cli)
     return cli->ns == NULL || ctl_text_check_namespace(cli->ns, &cli->error);
 }
 
+/* A flag without help is accepted only because an earlier release did so. */
+static void warn_of_unused_flags(const struct cli *cli)
+{
+    for (size_t i = 0; i < cli->command->n_options; i++) {
+        const struct cb_option *o = &cli->command->options[i];
+        if (o->help == NULL && o->kind == CB_OPTION_FLAG &&
+            *(const bool *)((const char *)cli->options + o->offset)) {
+            fprintf(stderr, "warning: --%s has no effect on this command\n", o->long_name);
+        }
+    }
+}
+
 static enum cli_exit parse_and_run(
     struct cli *cli, const char *tool, const struct cb_options *spec, int argc, char **argv)
 {
@@ -215,6 +227,7 @@ static enum cli_exit parse_and_run(
     if (cli->dir != NULL && (cli->nodes != NULL || cli->proxy != NULL)) {
         return cli_usage(cli, "--dir cannot be combined with --nodes or --proxy");
     }
+    warn_of_unused_flags(cli);
     cli->operands = argv + first;
     cb_log_set_level(CB_LOG_ERROR); /* commands report failed connections themselves */
     enum cli_exit status = c->run(cli);

@@ -1,9 +1,9 @@
 #include "ctl/jobs/ctl_filter.h"
 
 #include <ctype.h>
-#include <jansson.h>
-#include <stdlib.h>
+#include <stdio.h>
 
+#include "common/base/cb_mem.h"
 #include "ctl/client/ctl_policy_path.h"
 #include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_payload.h"
@@ -37,11 +37,14 @@ const char *ctl_filter_add_field(struct ctl_filter *f, const char *text)
     return why;
 }
 
-void ctl_filter_narrow(const struct ctl_filter *f, struct wire_job_query *query)
+struct wire_job_query ctl_selection_query(const struct ctl_selection *s)
 {
-    if (f->group != NULL) {
-        query->group_len = cb_group_name(cb_span_str(f->group), query->group).len;
+    struct wire_job_query query = {.state = s->state, .condition = s->condition};
+    (void)snprintf(query.tube, sizeof(query.tube), "%s", s->tube);
+    if (s->filter.group != NULL) {
+        query.group_len = cb_group_name(cb_span_str(s->filter.group), query.group).len;
     }
+    return query;
 }
 
 bool ctl_filter_needs_bodies(const struct ctl_filter *f)
@@ -69,28 +72,14 @@ struct cb_span ctl_filter_take_literal(struct cb_span *text)
     return literal;
 }
 
-/* Python's and PHP's JSON has \u00fc for a u with an umlaut, and PHP's has \/ for a slash. */
-static bool contains_as_json(struct cb_span body, const char *text)
+static bool unescaped_contains(struct cb_span body, const char *text)
 {
-    static const size_t escapes[] = {JSON_ENSURE_ASCII, JSON_ESCAPE_SLASH,
-                                     JSON_ENSURE_ASCII | JSON_ESCAPE_SLASH};
-    bool may_match = strpbrk(text, "\"\\\n\r\t") == NULL && body.len > 0 &&
-                     memchr(body.ptr, '\\', body.len) != NULL;
-    json_t *string = may_match ? json_string(text) : NULL;
-    bool is_found = false;
-    for (size_t i = 0; string != NULL && !is_found && i < sizeof(escapes) / sizeof(escapes[0]);
-         i++) {
-        char *quoted = json_dumps(string, JSON_ENCODE_ANY | escapes[i]);
-        CB_ASSERT(quoted != NULL);
-        for (char *c = quoted; (c = strstr(c, "\\u")) != NULL; c += strlen("\\u0000")) {
-            for (size_t k = strlen("\\u"); k < strlen("\\u0000"); k++) {
-                c[k] = (char)tolower((unsigned char)c[k]);
-            }
-        }
-        is_found = memmem(body.ptr, body.len, quoted + 1, strlen(quoted) - 2) != NULL;
-        free(quoted);
+    if (body.len == 0 || memchr(body.ptr, '\\', body.len) == NULL) {
+        return false;
     }
-    json_decref(string);
+    uint8_t *plain = cb_malloc(body.len);
+    bool is_found = ctl_body_contains(cb_span(plain, cb_json_unescape(body, plain)), text);
+    cb_free(plain);
     return is_found;
 }
 
@@ -118,26 +107,90 @@ static bool arguments_contain(struct cb_span arguments, const char *text)
     return false;
 }
 
+/* Laravel stores a model as its id, so order=77 also means order.id=77. */
+static bool has_argument(struct cb_span body, const char *text, bool is_exact)
+{
+    struct cb_buf of_model = CB_BUF_NULL;
+    int name_len = (int)strcspn(text, "=");
+    cb_buf_printf(&of_model, "%.*s%s%s%c", name_len, text, text[name_len] != '\0' ? ".id" : "",
+                  text + name_len, '\0');
+    const char *other = (const char *)of_model.base;
+    bool is_found;
+    if (is_exact) {
+        is_found = ctl_payload_has_argument(body, cb_span_str(text)) ||
+                   ctl_payload_has_argument(body, cb_span_str(other));
+    } else {
+        const struct ctl_payload_text arguments = ctl_payload_arguments(body);
+        is_found = arguments_contain(ctl_payload_span(&arguments), text) ||
+                   arguments_contain(ctl_payload_span(&arguments), other);
+    }
+    cb_buf_fini(&of_model);
+    return is_found;
+}
+
 static bool decoded_contains(struct cb_span body, const char *text)
 {
     if (!has_literals(body, text)) {
         return false;
     }
-    const struct ctl_payload_text arguments = ctl_payload_arguments(body);
     const struct ctl_payload_text error = ctl_payload_error(body);
-    return contains_as_json(body, text) || arguments_contain(ctl_payload_span(&arguments), text) ||
+    return unescaped_contains(body, text) || has_argument(body, text, false) ||
            ctl_body_contains(ctl_payload_span(&error), text);
 }
 
-bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body, struct cb_span error)
+/* Sets `out` to the start of a JSON text up to its last comma, and closes the brackets that are open
+ * there. Returns the length without these. */
+static size_t close_json(struct cb_span start, struct cb_buf *out)
 {
-    for (const struct ctl_filter_field *field = f->fields; field < f->fields + f->n_fields;
-         field++) {
-        uint8_t name[CB_GROUP_NAME_MAX];
-        if (!cb_span_eq(cb_group_of_body(body, cb_span(field->path, field->path_len), name),
-                        cb_span(field->value, field->value_len)) &&
-            !(has_literals(body, field->text) &&
-              ctl_payload_has_argument(body, cb_span_str(field->text)))) {
+    struct cb_buf open = CB_BUF_NULL, open_at_comma = CB_BUF_NULL;
+    size_t len = 0;
+    bool is_in_string = false;
+    for (size_t i = 0; i < start.len; i++) {
+        uint8_t c = start.ptr[i];
+        if (is_in_string || c == '"') {
+            i += c == '\\';
+            is_in_string ^= c == '"';
+        } else if (c == '{' || c == '[') {
+            cb_buf_append(&open, c == '{' ? "}" : "]", 1);
+        } else if (c == '}' || c == ']') {
+            open.end -= open.end > 0;
+        } else if (c == ',') {
+            len = i;
+            cb_buf_clear(&open_at_comma);
+            cb_buf_append(&open_at_comma, open.base, open.end);
+        }
+    }
+    cb_buf_append(out, start.ptr, len);
+    while (open_at_comma.end > 0) {
+        cb_buf_append(out, &open_at_comma.base[--open_at_comma.end], 1);
+    }
+    cb_buf_fini(&open);
+    cb_buf_fini(&open_at_comma);
+    return len;
+}
+
+static bool has_field(const struct ctl_filter_field *field, struct cb_span body, uint64_t size)
+{
+    uint8_t name[CB_GROUP_NAME_MAX];
+    struct cb_buf closed = CB_BUF_NULL;
+    struct cb_span path = cb_span(field->path, field->path_len);
+    size_t whole_len = body.len < size ? close_json(body, &closed) : body.len;
+    struct cb_span json = body.len < size ? cb_buf_span(&closed) : body;
+    struct cb_span value = cb_json_path_find(json, path);
+    bool is_found =
+        value.len > 0 && value.ptr + value.len <= json.ptr + whole_len &&
+        cb_span_eq(cb_group_of_body(json, path, name), cb_span(field->value, field->value_len));
+    cb_buf_fini(&closed);
+    return is_found || (has_literals(body, field->text) && has_argument(body, field->text, true));
+}
+
+bool ctl_filter_matches(const struct ctl_filter *f,
+                        struct cb_span body,
+                        uint64_t size,
+                        struct cb_span error)
+{
+    for (size_t i = 0; i < f->n_fields; i++) {
+        if (!has_field(&f->fields[i], body, size)) {
             return false;
         }
     }

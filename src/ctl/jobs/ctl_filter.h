@@ -27,18 +27,31 @@ struct ctl_filter {
     /* NULL: any. It gets a listed job with its body and its error text. */
     bool (*accepts)(const void *data, const struct wire_job_row *job);
     const void *data;
+    bool searches_errors; /* `grep` does so even without a condition */
 };
+
+/* What a list shows and an action takes. */
+struct ctl_selection {
+    const char *tube;   /* "": all, which needs a condition */
+    uint32_t state;     /* 0: any */
+    uint32_t condition; /* enum cb_condition; failed jobs include the tube's dead letters */
+    struct ctl_filter filter;
+};
+
+/* Returns the part of a selection that the leader evaluates. */
+struct wire_job_query ctl_selection_query(const struct ctl_selection *s);
 
 /* Adds the condition PATH=VALUE. Returns NULL, or the reason why the text is invalid. */
 const char *ctl_filter_add_field(struct ctl_filter *f, const char *text);
-/* Adds the part of the filter that the leader evaluates to a query. */
-void ctl_filter_narrow(const struct ctl_filter *f, struct wire_job_query *query);
 bool ctl_filter_needs_bodies(const struct ctl_filter *f);
 /* Takes the next part of a searched text that every matching job has literally, however its body
  * is escaped. Returns an empty span at the end. */
 struct cb_span ctl_filter_take_literal(struct cb_span *text);
-/* Takes as much of the body as there is. `grep` may also be in the job's arguments, as
- * ctl_payload.h shows them, or in the error text. */
-bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body, struct cb_span error);
+/* Takes as much of the body as there is, out of `size` bytes. `grep` may also be in the job's
+ * arguments, as ctl_payload.h shows them, or in the error text. */
+bool ctl_filter_matches(const struct ctl_filter *f,
+                        struct cb_span body,
+                        uint64_t size,
+                        struct cb_span error);
 
 #endif

@@ -23,6 +23,8 @@ struct ctl_history {
     struct history_members members;
     uint64_t searched_ns;
     struct wire_history_page listed[CB_CLUSTER_NODES_MAX], found[CB_CLUSTER_NODES_MAX];
+    struct wire_history_page of_tube[CB_CLUSTER_NODES_MAX];
+    struct wire_history_query asked; /* for those pages, in this answer */
     struct ctl_coverage coverage;
     struct wire_record record;
     struct cb_buf errors;
@@ -54,6 +56,7 @@ void ctl_history_close(struct ctl_history *h)
     for (size_t i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
         wire_history_page_fini(&h->listed[i]);
         wire_history_page_fini(&h->found[i]);
+        wire_history_page_fini(&h->of_tube[i]);
     }
     cb_buf_fini(&h->coverage.problems);
     cb_buf_fini(&h->errors);
@@ -81,6 +84,7 @@ static void search(struct ctl_history *h, bool is_patient)
 /* Only between two answers, so that a member that has failed in one stays named in it. */
 static void begin_answer(struct ctl_history *h)
 {
+    h->asked.tube[0] = '\0';
     if (h->searched_ns == 0 || now_ns() - h->searched_ns > SEARCH_NS) {
         search(h, false);
     }
@@ -157,6 +161,31 @@ static const struct wire_record *record_in(const struct wire_history_page *page,
     return NULL;
 }
 
+/* A member that has missed a change of `keep` in a gap still has the records that it removed. */
+static bool is_removed(struct ctl_history *h,
+                       const struct history_copies *copies,
+                       const struct wire_history_page *pages)
+{
+    const struct wire_record *r = history_merge_choose(copies);
+    unsigned readable = 0;
+    bool may_be_removed = false, is_known = false;
+    for (unsigned i = 0; i < h->members.n; i++) {
+        readable += is_readable(h, i);
+        may_be_removed |= r->position != 0 && r->position / 1000 <= pages[i].keep_changed_ms;
+    }
+    if (!may_be_removed || copies->n >= readable || r->tube.len > CB_TUBE_NAME_MAX) {
+        return false;
+    }
+    if (!cb_span_eq(r->tube, cb_span_str(h->asked.tube))) {
+        (void)snprintf(h->asked.tube, sizeof(h->asked.tube), "%.*s", CTL_TEXT(r->tube));
+        ask(h, &h->asked, h->of_tube);
+    }
+    for (unsigned i = 0; i < h->members.n; i++) {
+        is_known |= r->position < h->of_tube[i].removed_position;
+    }
+    return is_known;
+}
+
 /* ---- jobs by their ids ---- */
 
 /* Fills `h->found`. Returns for how many of the first ids all members have answered. */
@@ -189,7 +218,7 @@ static void look_up(struct ctl_history *h,
                 copies.v[copies.n] = record_in(&h->found[i], jobs[at].id);
                 copies.n += copies.v[copies.n] != NULL;
             }
-            if (copies.n > 0) {
+            if (copies.n > 0 && !is_removed(h, &copies, h->found)) {
                 history_merge(&copies, &h->record);
                 visit(data, at, &h->record);
             }
@@ -335,10 +364,10 @@ static bool matches(const struct list *l, const struct wire_record *r)
         (filter->schedule != NULL && !is_run_of(r, filter->schedule))) {
         return false;
     }
-    bool is_match = ctl_filter_matches(filter, r->body, CB_SPAN_NULL);
+    bool is_match = ctl_filter_matches(filter, r->body, r->size, CB_SPAN_NULL);
     for (uint32_t i = 0; i < r->n_steps && !is_match; i++) {
         is_match = r->steps[i].kind == CB_STEP_ERROR &&
-                   ctl_filter_matches(filter, r->body, r->steps[i].text);
+                   ctl_filter_matches(filter, r->body, r->size, r->steps[i].text);
     }
     return is_match;
 }
@@ -418,7 +447,8 @@ static void visit_if_best(struct list *l, const struct candidate *c)
             matching.n += matches(l, r);
         }
     }
-    if (history_merge_choose(&matching)->position != c->position) {
+    if (history_merge_choose(&matching)->position != c->position ||
+        is_removed(h, &all, h->listed)) {
         return;
     }
     history_merge(&all, &h->record);
@@ -523,6 +553,7 @@ void ctl_history_survey(const struct ctl_targets *targets, struct ctl_history_su
     ask(h, &(struct wire_history_query){.is_oldest_first = true, .limit = 1}, h->listed);
     for (unsigned i = 0; i < h->members.n; i++) {
         const struct history_member *m = &h->members.v[i];
+        out->is_in_use |= oldest_ms(&h->listed[i]) != UINT64_MAX;
         if (is_readable(h, i) || m->rpc.code == RPC_UNAVAILABLE ||
             m->rpc.code == RPC_DEADLINE_EXCEEDED) {
             struct ctl_history_state *state = &out->members[out->n++];

@@ -71,6 +71,7 @@ struct ctl_history_survey {
         char trouble[WIRE_HISTORY_TROUBLE_MAX + 1]; /* why it records nothing, or is unreadable */
     } members[CB_CLUSTER_NODES_MAX];
     unsigned n;
+    bool is_in_use; /* some member has a record */
     /* The one of several members that alone has the oldest records; empty: there is none. */
     char sole_holder[CB_ADDRESS_MAX];
     char sole_period[64]; /* "from TIME to TIME" */

@@ -198,7 +198,7 @@ static bool is_argument(void *wanted, struct label label, struct cb_span value)
 
 /* Visits each scalar of a value under the names of the two innermost properties. Returns true if a
  * visit did. */
-static bool visit_php(struct cb_span rest, argument_fn visit, void *data)
+static bool visit_php(struct cb_span rest, bool takes_cut, argument_fn visit, void *data)
 {
     struct label open[DEPTH_MAX];
     size_t depth = 0;
@@ -213,7 +213,8 @@ static bool visit_php(struct cb_span rest, argument_fn visit, void *data)
         int type = take_head(&rest, &value);
         if (type == 'a' || type == 'O') {
             open[depth++] = label;
-        } else if (value.len > 0 && !label.is_hidden && visit(data, label, value)) {
+        } else if (value.len > 0 && !label.is_hidden && (takes_cut || rest.len > 0) &&
+                   visit(data, label, value)) {
             return true;
         }
     } while (depth > 0 && depth < DEPTH_MAX && rest.len > 0);
@@ -269,7 +270,7 @@ static struct cb_span read_php(struct cb_span body, struct cb_buf *out)
 bool ctl_payload_has_argument(struct cb_span body, struct cb_span argument)
 {
     struct cb_buf text = CB_BUF_NULL;
-    bool is_found = visit_php(read_php(body, &text), is_argument, &argument);
+    bool is_found = visit_php(read_php(body, &text), false, is_argument, &argument);
     cb_buf_fini(&text);
     return is_found;
 }
@@ -289,7 +290,7 @@ struct ctl_payload_text ctl_payload_arguments(struct cb_span body)
     } else if (begins_with(body, "{\"body\":") && !begins_with(body, "{\"body\":\"O:")) {
         append(&out, read_string(ctl_body_after(body, ":\""), &text));
     } else {
-        (void)visit_php(read_php(body, &text), append_argument, &out);
+        (void)visit_php(read_php(body, &text), true, append_argument, &out);
     }
     cb_buf_fini(&text);
     return out;

@@ -118,25 +118,6 @@ bool ctl_queue_tubes(struct ctl_queue *q, const char *only, struct ctl_tubes *ou
     return true;
 }
 
-bool ctl_queue_tube(struct ctl_queue *q,
-                    const char *tube,
-                    struct wire_tube_row *out,
-                    uint64_t *next_id)
-{
-    struct ctl_tubes found = {0};
-    bool ok = ctl_queue_tubes(q, tube, &found);
-    if (ok && found.n == 0) {
-        cb_buf_printf(q->error, CTL_NO_TUBE, tube);
-        ok = false;
-    } else if (ok) {
-        *out = found.rows[0];
-        out->name = cb_span_str(tube);
-        *next_id = found.next_id;
-    }
-    ctl_tubes_fini(&found);
-    return ok;
-}
-
 static bool is_tracking(struct ctl_queue *q, bool tracks_failures)
 {
     if (!tracks_failures) {
@@ -151,6 +132,33 @@ bool ctl_queue_check_tracking(struct ctl_queue *q)
 {
     struct ctl_tubes one = {0};
     bool ok = ctl_queue_tubes(q, "default", &one) && is_tracking(q, one.tracks_failures);
+    ctl_tubes_fini(&one);
+    return ok;
+}
+
+bool ctl_queue_check_selection(struct ctl_queue *q,
+                               const struct ctl_selection *s,
+                               struct wire_tube_row *out,
+                               uint64_t *next_id)
+{
+    struct wire_job_query query = ctl_queue_query(s->tube);
+    struct wire_job_page page = {0};
+    struct ctl_tubes one = {0};
+    bool has_tube = s->tube[0] != '\0';
+    bool ok = ctl_queue_tubes(q, has_tube ? s->tube : "default", &one) &&
+              (s->condition == CB_CONDITION_NONE || is_tracking(q, one.tracks_failures));
+    *out = has_tube && one.n > 0 ? one.rows[0] : (struct wire_tube_row){0};
+    out->name = cb_span_str(s->tube);
+    *next_id = one.next_id;
+    query.condition = CB_CONDITION_FAILED;
+    if (ok && has_tube && one.n == 0) {
+        ok = s->condition != CB_CONDITION_FAILED || ctl_queue_page(q, query, 1, &page);
+        if (ok && page.n_jobs == 0 && page.next == 0) {
+            cb_buf_printf(q->error, CTL_NO_TUBE, s->tube);
+            ok = false;
+        }
+    }
+    wire_job_page_fini(&page);
     ctl_tubes_fini(&one);
     return ok;
 }
@@ -247,9 +255,11 @@ static bool visit_page(struct ctl_queue *q,
     struct wire_job_query sent = *query;
     bool needs_bodies = ctl_filter_needs_bodies(filter);
     sent.body_bytes = needs_bodies ? CB_JOB_SIZE_MAX : query->body_bytes;
-    ctl_filter_narrow(filter, &sent);
     bool ok = ctl_queue_page(q, sent, needs_bodies ? UINT64_MAX : *limit, &page);
-    if (ok && (q->adds_errors || filter->accepts != NULL) && q->backup == NULL) {
+    bool adds_errors =
+        q->backup == NULL && (query->condition != CB_CONDITION_NONE || filter->accepts != NULL ||
+                              (filter->searches_errors && filter->grep != NULL));
+    if (ok && adds_errors) {
         ctl_history_add_errors(ctl_queue_history(q), page.jobs, page.n_jobs);
     }
     bool is_run[WIRE_PAGE_ROWS_MAX];
@@ -260,12 +270,12 @@ static bool visit_page(struct ctl_queue *q,
     for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
         if ((filter->schedule == NULL || is_run[i]) &&
-            ctl_filter_matches(filter, job->body, job->error) &&
+            ctl_filter_matches(filter, job->body, job->size, job->error) &&
             (filter->accepts == NULL || filter->accepts(filter->data, job))) {
             job->body.len = cb_min(job->body.len, query->body_bytes);
             visit(data, job);
             --*limit;
-        } else if (q->adds_errors && filter->grep != NULL && q->history != NULL) {
+        } else if (adds_errors && filter->grep != NULL) {
             q->unsearched += ctl_history_may_lack_error(q->history, job);
         }
     }
@@ -275,7 +285,7 @@ static bool visit_page(struct ctl_queue *q,
     return ok;
 }
 
-static bool has_time(const struct ctl_queue *q)
+bool ctl_queue_has_time(const struct ctl_queue *q)
 {
     return q->list_until_ns == 0 || cb_clock_monotonic_ns(cb_clock_system()) < q->list_until_ns;
 }
@@ -291,7 +301,7 @@ bool ctl_queue_grep(struct ctl_queue *q,
         if (!visit_page(q, query, filter, &limit, visit, data)) {
             return false;
         }
-    } while (query->from != 0 && limit > 0 && has_time(q));
+    } while (query->from != 0 && limit > 0 && ctl_queue_has_time(q));
     return true;
 }
 
@@ -330,7 +340,7 @@ bool ctl_queue_select(struct ctl_queue *q,
             return false;
         }
         query->from = query->from < below_id ? query->from : 0;
-    } while (query->from != 0 && has_time(q));
+    } while (query->from != 0 && ctl_queue_has_time(q));
     return true;
 }
 

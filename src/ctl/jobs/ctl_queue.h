@@ -35,7 +35,6 @@ struct ctl_queue {
     bool is_lost;                /* the nodes have not answered a change */
     struct pages *backup;        /* NULL: the leader answers */
     struct ctl_history *history; /* NULL until it is needed */
-    bool adds_errors;            /* to the jobs of a listing */
     uint64_t
         unsearched;   /* failed jobs that a search has passed over, whose error text may be lost */
     uint64_t cluster; /* nodes of another cluster refuse requests that carry this id */
@@ -62,9 +61,12 @@ struct ctl_history *ctl_queue_history(struct ctl_queue *q);
 /* Replaces `*out` by all tubes in the order of their names, or by the one that `only` names.
  * A tube with recent runs is included, even if it does not exist now. */
 CB_MUST_USE bool ctl_queue_tubes(struct ctl_queue *q, const char *only, struct ctl_tubes *out);
-/* A tube that is not there is a failure. `out->name` is `tube`. */
-CB_MUST_USE bool
-ctl_queue_tube(struct ctl_queue *q, const char *tube, struct wire_tube_row *out, uint64_t *next_id);
+/* Reads the selection's tube. Fails if it does not exist and has left no selected dead letters, or
+ * if the leader cannot evaluate the selection. */
+CB_MUST_USE bool ctl_queue_check_selection(struct ctl_queue *q,
+                                           const struct ctl_selection *s,
+                                           struct wire_tube_row *out,
+                                           uint64_t *next_id);
 
 typedef void (*ctl_job_fn)(void *data, const struct wire_job_row *job);
 struct wire_job_query ctl_queue_query(const char *tube);
@@ -76,7 +78,8 @@ CB_MUST_USE bool ctl_queue_jobs(struct ctl_queue *q,
                                 ctl_job_fn visit,
                                 void *data);
 /* The same for the jobs that match the filter. If the filter needs bodies, it fetches every
- * body in full, and cuts it to the query's `body_bytes` for `visit`. */
+ * body in full, and cuts it to the query's `body_bytes` for `visit`. Failed and retrying jobs get
+ * their error texts. */
 CB_MUST_USE bool ctl_queue_grep(struct ctl_queue *q,
                                 struct wire_job_query *query,
                                 const struct ctl_filter *filter,
@@ -91,6 +94,9 @@ CB_MUST_USE bool ctl_queue_select(struct ctl_queue *q,
                                   uint64_t below_id,
                                   ctl_job_fn visit,
                                   void *data);
+
+/* Returns false once a listing must stop early. */
+bool ctl_queue_has_time(const struct ctl_queue *q);
 
 /* Fails if the leader's release cannot list failed jobs and workers. */
 CB_MUST_USE bool ctl_queue_check_tracking(struct ctl_queue *q);
@@ -154,7 +160,8 @@ CB_MUST_USE bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job);
 
 /* ---- changing ---- */
 
-/* Takes priority, delay, ttr and body from `job`, and sets its id. */
+/* Takes priority, delay, ttr and body from `job`, and sets its id. After a failure,
+ * `q->is_lost` says whether the job may exist. */
 CB_MUST_USE bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *job);
 
 /* Returns true if the last reply rejects a conditional command. beanstalkd has none, and neither

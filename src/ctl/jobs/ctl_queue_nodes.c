@@ -3,7 +3,7 @@
 
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
-#include "ctl/jobs/ctl_move.h"
+#include "ctl/jobs/ctl_action.h"
 
 static bool read_job(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out)
 {
@@ -50,16 +50,16 @@ static bool change_job(struct ctl_queue *q, enum cb_op op, uint64_t id)
 
 static bool kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
 {
-    struct ctl_move m = {.tube = tube, .op = CB_OP_JOB_KICK, .state = state, .limit = *n};
-    bool ok = ctl_move_list(&m, q, &(struct ctl_filter){0});
-    while (ok && ctl_batch_next(&m.jobs) != 0) {
-        ok = ctl_move_batch(&m, q);
+    struct ctl_action a = {.op = CB_OP_JOB_KICK, .limit = *n};
+    bool ok = ctl_action_list(&a, q, &(struct ctl_selection){.tube = tube, .state = state});
+    while (ok && ctl_action_next(&a) != 0) {
+        ok = ctl_action_apply(&a, q, CTL_BATCH_MAX);
     }
-    if (!ok && m.jobs.done > 0) {
-        cb_buf_printf(q->error, ". At least %" PRIu64 " were kicked", m.jobs.done);
+    if (!ok && a.done > 0) {
+        cb_buf_printf(q->error, ". At least %" PRIu64 " were kicked", a.done);
     }
-    *n = m.jobs.done;
-    ctl_batch_fini(&m.jobs);
+    *n = a.done;
+    ctl_action_fini(&a);
     return ok;
 }
 

@@ -170,8 +170,9 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
                   job->delay, job->ttr, job->body.len);
     cb_buf_append(&put, job->body.ptr, job->body.len);
     cb_buf_append_str(&put, "\r\n");
-    bool ok =
-        use(q, tube) && beanstalk_send(&q->proxy, cb_buf_span(&put)) && beanstalk_read(&q->proxy);
+    bool is_sent = use(q, tube) && beanstalk_send(&q->proxy, cb_buf_span(&put));
+    bool ok = is_sent && beanstalk_read(&q->proxy);
+    q->is_lost = is_sent && !ok;
     cb_buf_fini(&put);
     for (size_t i = 0; ok && i < sizeof(refusals) / sizeof(refusals[0]); i++) {
         if (beanstalk_said(&q->proxy, refusals[i].reply)) {

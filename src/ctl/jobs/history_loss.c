@@ -2,7 +2,6 @@
 
 #include "common/base/cb_math.h"
 #include "common/sys/cb_clock.h"
-#include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_record.h"
 
 #define SEARCH_NS (2 * CB_NS_PER_S)
@@ -10,8 +9,7 @@
 struct search {
     const struct cb_policies *before, *after;
     uint64_t now_ms;
-    uint64_t shortest_ms;   /* of the values that become shorter; UINT64_MAX: none does */
-    struct cb_span pattern; /* that gets this value */
+    uint64_t shortest_ms; /* of the values that become shorter; UINT64_MAX: none does */
     bool is_found;
 };
 
@@ -32,10 +30,7 @@ static uint64_t shortened_ms(const struct search *s, struct cb_span name)
 static void check_patterns(struct search *s, const struct cb_policies *set)
 {
     for (uint32_t i = 0; i < set->n; i++) {
-        if (shortened_ms(s, set->all[i].pattern) < s->shortest_ms) {
-            s->pattern = set->all[i].pattern;
-            s->shortest_ms = shortened_ms(s, s->pattern);
-        }
+        s->shortest_ms = cb_min(s->shortest_ms, shortened_ms(s, set->all[i].pattern));
     }
 }
 
@@ -73,10 +68,10 @@ void history_loss_describe(struct ctl_queue *q,
         ok = ctl_history_list(ctl_queue_history(q), &l, check_record, &s, &ignored);
     } while (ok && !s.is_found && l.query.from != 0 && cb_clock_monotonic_ns(clock) < l.until_ns);
     if (s.is_found || !ok || l.query.from != 0) {
-        cb_buf_printf(out,
-                      "This %s finished jobs from the history for good: it lowers or removes keep, "
-                      "such as for '%.*s'.\n",
-                      s.is_found ? "removes" : "may remove", CTL_TEXT(s.pattern));
+        cb_buf_printf(
+            out,
+            "This %s finished jobs from the history for good, because it lowers or removes keep.\n",
+            s.is_found ? "removes" : "may remove");
     }
     cb_buf_fini(&ignored);
 }

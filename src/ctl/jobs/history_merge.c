@@ -31,6 +31,33 @@ const struct wire_record *history_merge_choose(const struct history_copies *copi
     return best;
 }
 
+static uint64_t last_ms(const struct wire_record *r)
+{
+    return r->steps[r->n_steps - 1].at_ms;
+}
+
+/* A member that catches up after the clocks were set gives the steps that it missed wrong times.
+ * Returns the middle one of the copies that are as good as `best`. */
+static const struct wire_record *with_median_time(const struct history_copies *copies,
+                                                  const struct wire_record *best)
+{
+    const struct wire_record *sorted[CB_CLUSTER_NODES_MAX] = {best};
+    unsigned n = 0;
+    for (unsigned i = 0; i < copies->n; i++) {
+        const struct wire_record *r = copies->v[i];
+        if (rank_of_end(r) == rank_of_end(best) &&
+            r->n_steps + r->steps_dropped == best->n_steps + best->steps_dropped &&
+            rank_of_end(r) != 1) {
+            unsigned at = n++;
+            for (; at > 0 && last_ms(sorted[at - 1]) > last_ms(r); at--) {
+                sorted[at] = sorted[at - 1];
+            }
+            sorted[at] = r;
+        }
+    }
+    return n > 2 ? sorted[n / 2] : best;
+}
+
 /* An old error text is cut, so only the starts are compared. */
 static bool is_same_step(const struct wire_step *a, const struct wire_step *b)
 {
@@ -66,7 +93,7 @@ static void add_if_missing(struct wire_record *r, const struct wire_step *step)
 
 void history_merge(const struct history_copies *copies, struct wire_record *out)
 {
-    const struct wire_record *best = history_merge_choose(copies);
+    const struct wire_record *best = with_median_time(copies, history_merge_choose(copies));
     *out = *best;
     for (unsigned i = 0; i < copies->n; i++) {
         const struct wire_record *other = copies->v[i];

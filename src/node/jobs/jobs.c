@@ -186,6 +186,21 @@ static void on_turn(uv_check_t *check)
 
 /* ---- what arrives ---- */
 
+/* A namespace gets another tail only while it has fewer than are free. */
+static bool has_place(const struct reader *r)
+{
+    unsigned alike = 0, own = 0;
+    CB_LIST_FOREACH(it, &r->jobs->readers)
+    {
+        const struct reader *other = CB_CONTAINER(it, struct reader, link);
+        bool is_alike = (other->stream != NULL) == (r->stream != NULL);
+        alike += is_alike;
+        own += is_alike && r->stream != NULL && r->page.ns.len > 0 &&
+               cb_span_eq(other->page.ns, r->page.ns);
+    }
+    return alike + own < JOBS_READERS_MAX;
+}
+
 static void admit(struct reader *r, enum wire_error decoded, uint64_t cluster)
 {
     struct jobs *j = r->jobs;
@@ -202,8 +217,10 @@ static void admit(struct reader *r, enum wire_error decoded, uint64_t cluster)
         refuse(r, RPC_FAILED_PRECONDITION, "it belongs to another cluster than the proxy");
     } else if (r->query.order == WIRE_ORDER_PRIORITY && r->query.from > WIRE_RANK_MAX) {
         refuse(r, RPC_OUT_OF_RANGE, "no more jobs can be sorted by priority; list the jobs by age");
-    } else if (j->n_readers == JOBS_READERS_MAX) {
-        refuse(r, RPC_RESOURCE_EXHAUSTED, "too many listings and tails at once; stop one");
+    } else if (!has_place(r)) {
+        refuse(r, RPC_RESOURCE_EXHAUSTED,
+               r->stream != NULL ? "too many tails at once; stop one"
+                                 : "too many listings at once; try again");
     } else {
         r->ticket = proposer_ticket_take(p);
         cb_list_push_back(&j->readers, &r->link);

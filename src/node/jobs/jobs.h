@@ -12,7 +12,8 @@
 #include "common/rpc/rpc_server.h"
 #include "node/proposer/proposer.h"
 
-/* Questions and tails at once; one more is RESOURCE_EXHAUSTED. Each may hold a page. */
+/* Limits the questions at once, and separately the tails; one more is RESOURCE_EXHAUSTED. Each may
+ * hold a page. */
 #define JOBS_READERS_MAX 32
 
 struct jobs;

@@ -1,6 +1,8 @@
 #include "node/jobs/jobs_audit.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
 
 #include "common/base/cb_caps.h"
 #include "common/base/cb_policy.h"
@@ -29,16 +31,23 @@ static const char *action_of(const struct cb_command *c)
     return opens ? "load-namespace" : actions[c->op];
 }
 
+static bool is_forced(const struct cb_command *c)
+{
+    return (c->op == CB_OP_JOB_DELETE || c->op == CB_OP_JOB_BURY || c->op == CB_OP_JOB_KICK) &&
+           (c->count & JSM_STATE_BIT(CB_STATE_RESERVED)) != 0;
+}
+
 /* A line takes all but its targets from its first operation, which must not hide another. */
 static bool share_a_line(const struct cb_command *a, const struct cb_command *b)
 {
     return action_of(a) == action_of(b) && cb_span_eq(a->tube, b->tube) &&
-           cb_span_eq(a->note, b->note) && a->delay == b->delay;
+           cb_span_eq(a->note, b->note) && a->delay == b->delay && is_forced(a) == is_forced(b);
 }
 
 /* Names and patterns have neither spaces nor quotes. */
 struct names {
     struct cb_buf text;
+    struct cb_buf changes; /* "TARGET:CHANGE,..." */
     uint32_t n;
 };
 
@@ -58,16 +67,48 @@ static void put_field(struct cb_buf *out, const char *key, struct cb_span text)
     }
 }
 
-static bool is_same(const struct cb_policy *a, const struct cb_policy *b)
+static void add_change(struct names *list, struct cb_span target, const char *format, ...)
+    CB_PRINTF(3, 4);
+
+static void add_change(struct names *list, struct cb_span target, const char *format, ...)
 {
-    bool same = b != NULL;
-    for (enum cb_policy_key key = 0; same && key < CB_POLICY_KEY_END; key++) {
-        const struct cb_policy_value *x = &a->values[key];
-        const struct cb_policy_value *y = &b->values[key];
-        same = x->is_set == y->is_set && x->n == y->n && x->second == y->second &&
-               cb_span_eq(x->text, y->text);
+    char text[NAMED_BYTES_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    if (cb_buf_len(&list->changes) < NAMED_BYTES_MAX) {
+        cb_buf_printf(&list->changes, "%s%.*s:%s", cb_buf_len(&list->changes) > 0 ? "," : "",
+                      (int)target.len, (const char *)target.ptr, text);
     }
-    return same;
+}
+
+/* Times are seconds, and sizes bytes. Returns true if a key has changed. */
+static bool
+add_changed_keys(struct names *list, const struct cb_policy *was, const struct cb_policy *now)
+{
+    bool has_changed = false;
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        const struct cb_policy_value *x =
+            was != NULL ? &was->values[key] : &(struct cb_policy_value){0};
+        const struct cb_policy_value *y = &now->values[key];
+        const char *name = cb_policy_specs[key].name;
+        if (x->is_set == y->is_set && x->n == y->n && x->second == y->second &&
+            cb_span_eq(x->text, y->text)) {
+            continue;
+        }
+        if (y->text.len > 0) {
+            add_change(list, now->pattern, "%s=%.*s", name, (int)y->text.len,
+                       (const char *)y->text.ptr);
+        } else if (y->n == 0) {
+            add_change(list, now->pattern, "%s=%s", name, y->is_set ? "none" : "unset");
+        } else {
+            add_change(list, now->pattern, "%s=%" PRIu64 "%s%.0" PRIu64, name, y->n,
+                       y->second != 0 ? "/" : "", y->second);
+        }
+        has_changed = true;
+    }
+    return has_changed;
 }
 
 static void
@@ -76,13 +117,15 @@ add_changed_patterns(struct names *list, const struct cb_policies *before, struc
     struct cb_policies after;
     if (cb_policies_decode(&after, bytes) == CB_POLICIES_OK) {
         for (uint32_t i = 0; i < after.n; i++) {
-            if (!is_same(&after.all[i], cb_policies_find(before, after.all[i].pattern))) {
+            if (add_changed_keys(list, cb_policies_find(before, after.all[i].pattern),
+                                 &after.all[i])) {
                 add(list, after.all[i].pattern);
             }
         }
         for (uint32_t i = 0; i < before->n; i++) {
             if (cb_policies_find(&after, before->all[i].pattern) == NULL) {
                 add(list, before->all[i].pattern);
+                add_change(list, before->all[i].pattern, "removed");
             }
         }
     }
@@ -98,12 +141,22 @@ static void add_targets(struct names *list, const struct jsm *m, const struct cb
     } else if (c->op == CB_OP_SCHEDULES_SET && cb_schedule_list_is_valid(c->body, true)) {
         for (struct cb_span rest = c->body; cb_schedule_take(&rest, &schedule).len > 0;) {
             add(list, schedule.name);
+            add_change(list, schedule.name, "%s",
+                       schedule.tube.len == 0 ? "removed"
+                       : schedule.is_paused   ? "paused"
+                                              : "active");
         }
     } else if (c->op == CB_OP_SCHEDULE_STEP && cb_schedule_step_decode(c->body, &step) &&
                cb_tube_name_is_valid(step.name)) {
         add(list, step.name);
     } else if (c->op == CB_OP_NAMESPACE_CAPS) {
         add(list, c->tube);
+        if ((c->count & CB_CAPS_JOBS) != 0) {
+            add_change(list, c->tube, "max-jobs=%" PRIu64, c->id);
+        }
+        if ((c->count & CB_CAPS_BYTES) != 0) {
+            add_change(list, c->tube, "max-bytes=%" PRIu64, c->position);
+        }
     }
 }
 
@@ -149,9 +202,12 @@ log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_comman
         cb_buf_printf(&line, " count=%" PRIu32, list.n);
     }
     put_field(&line, "targets", cb_buf_span(&list.text));
+    put_field(&line, "changes", cb_buf_span(&list.changes));
+    cb_buf_append_str(&line, is_forced(c) ? " forced=yes" : "");
     rpc_call_audit(call, action_of(c), cb_buf_span(&line));
     cb_buf_fini(&line);
     cb_buf_fini(&list.text);
+    cb_buf_fini(&list.changes);
     return i;
 }
 

@@ -8,6 +8,7 @@
 #include "node/jobs/jobs_scope.h"
 #include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_group.h"
+#include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_workers.h"
 
@@ -123,6 +124,7 @@ static void add_tube(struct wire_tube_page *page,
         .dead_letters = t.dead_letters,
         .retrying = t.retrying,
         .activity = activity_of(&activity),
+        .bytes = t.body_bytes,
         .urgent = t.urgent,
         .puts = t.total_jobs,
         .deletes = t.cmd_delete,
@@ -363,11 +365,28 @@ static struct cb_span take_text(struct jobs_page *p, struct cb_span text)
     return text.len > 0 ? cb_span(cb_memdup(text.ptr, text.len), text.len) : CB_SPAN_NULL;
 }
 
+/* Hides what has happened to a dead letter in its new tube, except that it cannot be changed now. */
+static struct jsm_job_view as_seen_from_origin(struct jsm_job_view job)
+{
+    job.tube = job.origin;
+    job.state = job.state == CB_STATE_RESERVED ? job.state : CB_STATE_READY;
+    job.condition = CB_CONDITION_FAILED;
+    job.left_ns = 0;
+    job.holder = job.holder_proxy = CB_SPAN_NULL;
+    return job;
+}
+
 static bool add_job(void *data, const struct jsm_job_view *job)
 {
     const struct filling *f = data;
     const struct wire_job_query *q = f->query;
     struct jobs_page *p = f->page;
+    struct jsm_job_view letter;
+    if ((q->id != 0 || q->condition == CB_CONDITION_FAILED) &&
+        jsm_namespace_has_letter(f->reading->machine, p->ns, job)) {
+        letter = as_seen_from_origin(*job);
+        job = &letter;
+    }
     if (!cb_namespace_contains(p->ns, job->tube) || age_ms(f->reading, job) < q->min_age_ms ||
         (q->priority_below != 0 && job->pri >= q->priority_below)) {
         return true;

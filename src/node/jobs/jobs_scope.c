@@ -304,6 +304,27 @@ static bool enter(struct jobs_scope_call *call,
     return name->len > 0 || fail(call, JOBS_SCOPE_TOO_LONG);
 }
 
+/* The operation still checks the job's kicks, without which it cannot get another origin. */
+static bool
+translate_tube(struct jobs_scope_call *call, const struct jsm *m, struct cb_span ns, uint32_t i)
+{
+    struct cb_command *c = &call->commands[i];
+    struct jsm_job_view job;
+    if (!enter(call, ns, &c->tube, call->names[i][0])) {
+        return false;
+    }
+    if (!jsm_read_job(m, c->id, &job) || !jsm_namespace_has_letter(m, ns, &job) ||
+        !cb_span_eq(job.origin, c->tube)) {
+        return true;
+    }
+    c->tube = cb_span(memcpy(call->names[i][0], job.tube.ptr, job.tube.len), job.tube.len);
+    if (c->op == CB_OP_JOB_DELETE) {
+        c->count = JSM_STATES_ALL & ~JSM_STATE_BIT(CB_STATE_RESERVED);
+    }
+    return c->op == CB_OP_JOB_DELETE || c->op == CB_OP_REDRIVE ||
+           fail(call, "a dead letter outside the namespace can only be redriven or deleted");
+}
+
 /* Without a target, a job would return to its origin, which may be outside. */
 static bool
 translate_target(struct jobs_scope_call *call, const struct jsm *m, struct cb_span ns, uint32_t i)
@@ -330,10 +351,11 @@ static bool translate(
     case CB_OP_JOB_DELETE:
     case CB_OP_JOB_BURY:
     case CB_OP_JOB_KICK:
+        return translate_tube(call, m, ns, i);
     case CB_OP_TUBE_PAUSE:
         return enter(call, ns, &c->tube, call->names[i][0]);
     case CB_OP_REDRIVE:
-        return enter(call, ns, &c->tube, call->names[i][0]) && translate_target(call, m, ns, i);
+        return translate_tube(call, m, ns, i) && translate_target(call, m, ns, i);
     case CB_OP_POLICIES_SET:
         return is_alone ? translate_policies(call, m, ns, c) : fail(call, alone);
     case CB_OP_SCHEDULES_SET:

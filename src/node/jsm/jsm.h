@@ -272,6 +272,7 @@ struct jsm_tube_view {
     enum cb_throttle throttle;
     /* Of its ready and its delayed jobs. Both may lag while a bulk operation is applied. */
     uint64_t dead_letters, retrying;
+    uint64_t body_bytes;
 };
 
 struct jsm_view {

@@ -237,7 +237,7 @@ def a_burst_and_a_stop_drop_nothing(options):
     count = 60_000
     with Cluster(options, "burst", nodes=1) as c, c.client() as client:
         keep(c, "*", "keep=1h")
-        since = finished(c)["complete_since_ms"]
+        since = finished(c, "default")["complete_since_ms"]
         for _ in range(count // 2000):
             last = max(int(words[1]) for words, _ in client.pipelined([b"put 0 3600 60 100\r\n" + bytes(100)] * 2000))
             show(c, last)  # the history has stored them
@@ -250,7 +250,7 @@ def a_burst_and_a_stop_drop_nothing(options):
         c.start("n1")
         c.leader()
         found = until("the list", 30, lambda: c.tool("jobs", "--finished", c.via_nodes, code=None).returncode == 0
-                      and finished(c, "--limit", 0))
+                      and finished(c, "default", "--limit", 0))
         equal([len(job["timeline"]) for job in found["jobs"]], [3] * 2000, "the steps")
         check(found["complete_since_ms"] < since + 500, "the history is no longer complete")
 

@@ -141,6 +141,7 @@ static void print_outlook(const struct recovery *c)
     } else {
         puts("at an unknown time");
     }
+    puts("The history of finished jobs and error texts stays with the old data.");
     if (s->roster.n > 1) {
         puts("Later changes on other members are lost: jobs put since then are gone, and jobs "
              "deleted since then return.\n"

@@ -10,6 +10,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_proxy.h"
 #include "ctl/client/ctl_resolve.h"
+#include "ctl/cmd/backup/load_policies.h"
 
 /* A batch is written before its replies are read, so it must fit into a proxy's pipeline. */
 #define BATCH_JOBS (CB_CLIENT_PIPELINE_MAX / 8)
@@ -459,13 +460,18 @@ static const struct ctl_targets *find_proxy(struct cli *cli)
     return t;
 }
 
-static bool check_schedules(const struct backup_run *r, const struct survey *survey)
+static bool check_settings(struct backup_run *r, const struct survey *survey)
 {
-    return cb_buf_len(&survey->schedules) == 0 ||
-           archive_fail(r->error,
-                        "%s has schedules, which a proxy cannot restore. Nothing was loaded. Add "
-                        "--nodes HOST:PORT or --no-schedules",
-                        r->operand);
+    struct cb_policies policies = {0};
+    bool ok = load_policies_select(r, cb_buf_span(&survey->policies), &policies);
+    bool has_policies = policies.n > 0;
+    cb_policies_fini(&policies);
+    return ok && ((!has_policies && cb_buf_len(&survey->schedules) == 0) ||
+                  archive_fail(r->error,
+                               "%s has %s, which a proxy cannot restore. Nothing was loaded. Add "
+                               "--nodes HOST:PORT or --no-%s",
+                               r->operand, has_policies ? "policies" : "schedules",
+                               has_policies ? "policies" : "schedules"));
 }
 
 bool proxy_load_is_allowed(const struct backup_run *r)
@@ -490,7 +496,7 @@ enum proxy_load_result proxy_load(struct backup_run *r,
     bool ok =
         via != NULL && ctl_proxy_connect(&l->proxy, via) && beanstalk_ask(&l->proxy, "peek-buried");
     bool are_back = ok && t != NULL && why != LOAD_OLD_LEVEL && load_check_any_node(t);
-    if (!are_back && !(ok && check_schedules(r, survey) && check_source(l, survey))) {
+    if (!are_back && !(ok && check_settings(r, survey) && check_source(l, survey))) {
         ok = archive_fail(r->error,
                           ". The fallback to a proxy was tried because of this error: %.*s",
                           CTL_TEXT(cb_buf_span(&cause)));

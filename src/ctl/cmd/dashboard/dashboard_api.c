@@ -8,10 +8,9 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/dashboard/dashboard_jobs.h"
 #include "ctl/cmd/dashboard/dashboard_selections.h"
-#include "ctl/jobs/ctl_clear.h"
+#include "ctl/jobs/ctl_action.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
-#include "ctl/jobs/ctl_redrive.h"
 #include "ctl/jobs/ctl_schedules.h"
 #include "ctl/jobs/ctl_usage.h"
 #include "ctl/pki/files.h"
@@ -116,8 +115,9 @@ static bool read_unchanged(struct ctl_queue *q, const struct dashboard_args *a, 
 static json_t *post_delete(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_job job;
-    bool ok = a->state == 0 ? q->access->change(q, CB_OP_JOB_DELETE, a->id)
-                            : read_unchanged(q, a, &job) && ctl_clear_job(q, &job);
+    bool ok = a->state == 0
+                  ? q->access->change(q, CB_OP_JOB_DELETE, a->id)
+                  : read_unchanged(q, a, &job) && ctl_action_on_job(q, CB_OP_JOB_DELETE, &job);
     return ok ? json_object() : NULL;
 }
 
@@ -147,9 +147,8 @@ static json_t *post_pause(struct ctl_queue *q, const struct dashboard_args *a)
 static json_t *post_redrive_job(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_job job;
-    return dashboard_supports_redrive(q) && read_unchanged(q, a, &job) && ctl_redrive_job(q, &job)
-               ? json_object()
-               : NULL;
+    return read_unchanged(q, a, &job) && ctl_action_on_job(q, CB_OP_REDRIVE, &job) ? json_object()
+                                                                                   : NULL;
 }
 
 /* ---- requests ---- */
@@ -161,6 +160,7 @@ static const struct route {
 } routes[] = {
     {"GET", "overview", get_overview, false, false},
     {"GET", "jobs", dashboard_get_jobs, true, false},
+    {"GET", "unfinished", dashboard_get_unfinished, true, false},
     {"GET", "job", dashboard_get_job, false, true},
     {"GET", "failures", dashboard_get_failures, true, false},
     {"GET", "finished", dashboard_get_finished, true, false},
@@ -229,7 +229,7 @@ static bool spans_tubes(const struct route *route, const struct dashboard_args *
 {
     return a->tube[0] == '\0' &&
            (route->answer == get_workers || route->answer == dashboard_get_failures ||
-            route->answer == dashboard_get_finished ||
+            route->answer == dashboard_get_finished || route->answer == dashboard_get_unfinished ||
             (route->answer == dashboard_get_jobs && a->condition != CB_CONDITION_NONE));
 }
 

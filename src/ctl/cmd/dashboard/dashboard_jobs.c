@@ -1,16 +1,17 @@
 #include "ctl/cmd/dashboard/dashboard_jobs.h"
 
 #include <ctype.h>
+#include <strings.h>
 
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_action.h"
 #include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_history.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_record.h"
-#include "ctl/jobs/ctl_redrive.h"
 
 #define JOBS_SHOWN 25
 #define FAILURES_MAX 1000 /* of one request */
@@ -40,12 +41,17 @@ static bool varies(struct cb_span word)
     return false;
 }
 
-static bool is_status(struct cb_span before, struct cb_span word)
+/* A number after one of these words tells errors apart. */
+static bool precedes_status(struct cb_span word)
 {
-    bool is_http = word.len == 3 && (word.ptr[0] == '4' || word.ptr[0] == '5') &&
-                   isdigit(word.ptr[1]) && isdigit(word.ptr[2]);
-    return is_http || cb_span_eq(before, cb_span_str("status")) ||
-           cb_span_eq(before, cb_span_str("code")) || cb_span_eq(before, cb_span_str("signal"));
+    static const char *const words[] = {"status", "code", "signal", "http"};
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (word.len == strlen(words[i]) &&
+            strncasecmp((const char *)word.ptr, words[i], word.len) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool is_in_word(struct cb_span line, size_t at)
@@ -64,9 +70,9 @@ static uint64_t hash_error(uint64_t hash, struct cb_span line)
         }
         struct cb_span word = cb_span(line.ptr + start, end - start);
         hash = hash_next(
-            hash, cb_span(word.ptr, varies(word) && !is_status(before, word) ? 0 : word.len));
+            hash, cb_span(word.ptr, varies(word) && !precedes_status(before) ? 0 : word.len));
         hash = end < line.len ? hash + line.ptr[end] : hash;
-        before = word;
+        before = word.len > 0 ? word : before;
     }
     return hash;
 }
@@ -106,13 +112,16 @@ static bool has_kind(const void *data, const struct wire_job_row *job)
            (f.by_error == a->kind || f.by_group == a->kind);
 }
 
-struct ctl_filter dashboard_filter(const struct dashboard_args *a)
+struct ctl_selection dashboard_selection(const struct dashboard_args *a)
 {
-    return (struct ctl_filter){.grep = a->grep,
-                               .group = a->group,
-                               .schedule = a->schedule,
-                               .accepts = a->kind != 0 ? has_kind : NULL,
-                               .data = a};
+    return (struct ctl_selection){.tube = a->tube,
+                                  .state = a->state,
+                                  .condition = a->condition,
+                                  .filter = {.grep = a->grep,
+                                             .group = a->group,
+                                             .schedule = a->schedule,
+                                             .accepts = a->kind != 0 ? has_kind : NULL,
+                                             .data = a}};
 }
 
 /* ---- lists ---- */
@@ -151,22 +160,23 @@ static void add_failure(void *data, const struct wire_job_row *job)
         json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b,s:b}", "by_error", (json_int_t)f.by_error,
                   "by_group", (json_int_t)f.by_group, "tube", ctl_json_any_text(job->tube), "type",
                   f.type.name, "error", ctl_json_any_text(line), "cause", ctl_failure_of(job).cause,
-                  "group", ctl_json_any_text(job->group), "can_redrive", ctl_redrive_applies(job),
-                  "may_lack_error", may_lack_error(l->args, job)));
+                  "group", ctl_json_any_text(job->group), "can_redrive",
+                  ctl_action_can_redrive(job), "may_lack_error", may_lack_error(l->args, job)));
 }
 
 static json_t *list_jobs(struct ctl_queue *q,
                          const struct dashboard_args *a,
-                         struct wire_job_query query,
+                         size_t body_bytes,
                          uint64_t limit,
                          ctl_job_fn add)
 {
     struct listing l = {a, json_array()};
-    const struct ctl_filter filter = dashboard_filter(a);
+    const struct ctl_selection s = dashboard_selection(a);
+    struct wire_job_query query = ctl_selection_query(&s);
     query.from = a->from;
-    q->adds_errors = query.condition != CB_CONDITION_NONE;
-    bool ok = ctl_queue_grep(q, &query, &filter, limit, add, &l);
-    q->adds_errors = false;
+    query.order = a->order;
+    query.body_bytes = (uint32_t)body_bytes;
+    bool ok = ctl_queue_grep(q, &query, &s.filter, limit, add, &l);
     json_t *answer =
         ok ? json_pack("{s:O,s:I}", "jobs", l.jobs, "next", (json_int_t)query.from) : NULL;
     json_decref(l.jobs);
@@ -175,24 +185,63 @@ static json_t *list_jobs(struct ctl_queue *q,
 
 json_t *dashboard_get_jobs(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct wire_job_query query = ctl_queue_query(a->tube);
-    query.state = a->state;
-    query.order = a->order;
-    query.condition = a->condition;
-    query.body_bytes =
+    size_t body_bytes =
         a->condition != 0 || a->grep != NULL
             ? CTL_BODY_FAILURE_BYTES
             : ctl_failure_body_bytes(ctl_tubes_find(&a->overview->tubes, cb_span_str(a->tube)));
-    return list_jobs(q, a, query, JOBS_SHOWN, add_job);
+    return list_jobs(q, a, body_bytes, JOBS_SHOWN, add_job);
 }
 
 json_t *dashboard_get_failures(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct wire_job_query query = ctl_queue_query(a->tube);
-    query.order = WIRE_ORDER_NEWEST;
-    query.condition = CB_CONDITION_FAILED;
-    query.body_bytes = CTL_BODY_FAILURE_BYTES;
-    return list_jobs(q, a, query, FAILURES_MAX, add_failure);
+    struct dashboard_args failed = *a;
+    failed.order = WIRE_ORDER_NEWEST;
+    failed.condition = CB_CONDITION_FAILED;
+    return list_jobs(q, &failed, CTL_BODY_FAILURE_BYTES, FAILURES_MAX, add_failure);
+}
+
+static void add_unfinished(void *data, const struct wire_job_row *job)
+{
+    const struct listing *l = data;
+    if (job->condition == CB_CONDITION_NONE) {
+        json_array_append_new(l->jobs,
+                              json_pack("{s:I,s:s,s:s}", "id", (json_int_t)job->id, "tube",
+                                        l->args->tube, "state", ctl_text_state(job->state)));
+    }
+}
+
+/* Only failed and retrying jobs can be listed across tubes, so this searches one tube after another,
+ * in the order of their names. `filter` and `from` say where it continues. */
+json_t *dashboard_get_unfinished(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    struct ctl_tubes tubes = {0};
+    struct dashboard_args one = *a;
+    struct listing l = {&one, json_array()};
+    char name[CB_TUBE_NAME_MAX + 1] = "";
+    bool ok = ctl_queue_tubes(q, a->tube[0] != '\0' ? a->tube : NULL, &tubes), has_more = false,
+         has_begun = false;
+    for (size_t i = 0; ok && !has_more && i < tubes.n; i++) {
+        (void)snprintf(name, sizeof(name), "%.*s", CTL_TEXT(tubes.rows[i].name));
+        if (strcmp(name, a->filter) < 0 || ctl_tube_jobs(&tubes.rows[i]) == 0) {
+            continue;
+        }
+        one.tube = name;
+        const struct ctl_selection s = dashboard_selection(&one);
+        struct wire_job_query query = ctl_selection_query(&s);
+        query.from = strcmp(name, a->filter) == 0 ? a->from : 0;
+        has_more = has_begun && (json_array_size(l.jobs) >= JOBS_SHOWN || !ctl_queue_has_time(q));
+        ok = has_more || ctl_queue_grep(q, &query, &s.filter, JOBS_SHOWN, add_unfinished, &l);
+        one.from = query.from;
+        has_more |= one.from != 0;
+        has_begun = true;
+    }
+    json_t *answer =
+        ok ? json_pack("{s:O,s:s,s:I}", "jobs", l.jobs, "next_tube", has_more ? name : "", "next",
+                       (json_int_t)(has_more ? one.from : 0))
+           : NULL;
+    json_decref(l.jobs);
+    ctl_tubes_fini(&tubes);
+    return answer;
 }
 
 static void add_record(void *jobs, const struct wire_record *r)
@@ -204,7 +253,7 @@ json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args 
 {
     struct ctl_history *h = ctl_queue_history(q);
     const struct ctl_coverage *coverage = ctl_history_coverage(h);
-    const struct ctl_filter filter = dashboard_filter(a);
+    const struct ctl_filter filter = dashboard_selection(a).filter;
     struct ctl_history_listing l = {.query.from = a->from,
                                     .filter = &filter,
                                     .limit = JOBS_SHOWN,
@@ -241,7 +290,7 @@ static json_t *existing_json(struct ctl_job *job, const struct wire_record *r)
     if (job->row.group.len > 0) {
         ctl_json_set(answer, "group_status", ctl_group_json(&job->group));
     }
-    ctl_json_set(answer, "can_redrive", json_boolean(ctl_redrive_applies(&job->row)));
+    ctl_json_set(answer, "can_redrive", json_boolean(ctl_action_can_redrive(&job->row)));
     if (r != NULL) {
         ctl_record_json_steps(answer, r);
     }

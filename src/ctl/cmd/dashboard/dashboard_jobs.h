@@ -9,6 +9,8 @@
 #include "ctl/cmd/dashboard/dashboard_api.h"
 
 json_t *dashboard_get_jobs(struct ctl_queue *q, const struct dashboard_args *a);
+/* Lists the jobs that neither have failed nor are retrying. */
+json_t *dashboard_get_unfinished(struct ctl_queue *q, const struct dashboard_args *a);
 json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args *a);
 /* Returns a job with its timeline, also after it has finished. */
 json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a);
@@ -17,6 +19,6 @@ json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a);
 json_t *dashboard_get_failures(struct ctl_queue *q, const struct dashboard_args *a);
 
 /* Returns a filter for the jobs that a request's list shows. It borrows `a`. */
-struct ctl_filter dashboard_filter(const struct dashboard_args *a);
+struct ctl_selection dashboard_selection(const struct dashboard_args *a);
 
 #endif

@@ -5,11 +5,9 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/client/ctl_admin.h"
 #include "ctl/cmd/dashboard/dashboard_jobs.h"
-#include "ctl/jobs/ctl_clear.h"
+#include "ctl/jobs/ctl_action.h"
 #include "ctl/jobs/ctl_json.h"
-#include "ctl/jobs/ctl_redrive.h"
 
 #define SELECTIONS_MAX 16
 #define OF_ONE_USER_MAX 4 /* so that a user who counts often displaces only their own lists */
@@ -18,10 +16,10 @@ struct selection {
     uint64_t number; /* 0: it is free */
     uint64_t used;   /* the count of requests at its last use */
     char user[DASHBOARD_NAME_MAX + 1];
-    bool is_filtered;
+    char whole_tube[CB_TUBE_NAME_MAX + 1]; /* empty if more than a state narrows the list */
+    uint32_t state;
     struct path description;
-    struct ctl_clear clear;
-    struct ctl_redrive redrive;
+    struct ctl_action action;
 };
 
 static struct selection selections[SELECTIONS_MAX];
@@ -29,13 +27,12 @@ static uint64_t requests;
 
 static void forget(struct selection *s)
 {
-    ctl_clear_fini(&s->clear);
-    ctl_redrive_fini(&s->redrive);
+    ctl_action_fini(&s->action);
     *s = (struct selection){0};
 }
 
 /* Replaces the list that has been unused for longest. */
-static struct selection *begin(const struct dashboard_args *a)
+static struct selection *begin(const struct dashboard_args *a, enum cb_op op)
 {
     struct selection *oldest = selections;
     struct selection *oldest_own = NULL;
@@ -51,7 +48,11 @@ static struct selection *begin(const struct dashboard_args *a)
     /* A page can outlive a restart, so a counter could confirm another page's selection. The
      * number fits in a double. */
     s->number = cb_random() >> 12 | 1;
-    s->is_filtered = a->grep != NULL || a->group != NULL || a->schedule != NULL || a->kind != 0;
+    bool is_narrow = a->grep != NULL || a->group != NULL || a->schedule != NULL || a->kind != 0 ||
+                     a->condition != CB_CONDITION_NONE;
+    (void)snprintf(s->whole_tube, sizeof(s->whole_tube), "%s", is_narrow ? "" : a->tube);
+    s->state = a->state;
+    s->action.op = op;
     memcpy(s->user, a->call->user, sizeof(s->user));
     return s;
 }
@@ -84,74 +85,58 @@ static bool use(struct selection *s, struct ctl_queue *q)
     return true;
 }
 
-static struct path describe(const struct dashboard_args *a, const struct ctl_batch *b)
+static struct path describe(const struct dashboard_args *a, uint64_t count)
 {
-    return files_path("tube=%s state=%s jobs=%" PRIu64 " grep=%s group=%s", a->tube,
-                      a->state != 0 ? ctl_text_state(a->state) : "any", b->count,
+    return files_path("tube=%s state=%s jobs=%" PRIu64 " grep=%s group=%s%s", a->tube,
+                      a->state != 0 ? ctl_text_state(a->state) : "any", count,
                       cb_log_quote(a->grep != NULL ? a->grep : "").text,
-                      cb_log_quote(a->group != NULL ? a->group : "").text);
+                      cb_log_quote(a->group != NULL ? a->group : "").text,
+                      a->condition == CB_CONDITION_NONE     ? ""
+                      : a->condition == CB_CONDITION_FAILED ? " condition=failed"
+                                                            : " condition=retrying");
 }
 
 /* Each step of a count must select the same jobs, or the log would describe others. */
-static struct selection *begin_or_continue(const struct dashboard_args *a, bool is_redrive)
+static struct selection *begin_or_continue(const struct dashboard_args *a, enum cb_op op)
 {
     if (!a->allows_partial || a->list == 0) {
-        return begin(a);
+        return begin(a, op);
     }
     struct selection *s = find(a->list);
-    const struct ctl_batch *b = s == NULL ? NULL : is_redrive ? &s->redrive.jobs : &s->clear.jobs;
-    return b != NULL && b->from != 0 && strcmp(describe(a, b).text, s->description.text) == 0
+    return s != NULL && s->action.op == op && s->action.from != 0 &&
+                   strcmp(describe(a, s->action.count).text, s->description.text) == 0
                ? s
                : NULL;
 }
 
-static json_t *
-count_reply(struct selection *s, const struct dashboard_args *a, const struct ctl_batch *b)
+static json_t *count(struct ctl_queue *q, const struct dashboard_args *a, enum cb_op op)
 {
-    s->description = describe(a, b);
-    return json_pack("{s:I,s:I,s:b}", "count", (json_int_t)b->count, "list", (json_int_t)s->number,
-                     "has_more", b->from != 0);
+    struct selection *s = begin_or_continue(a, op);
+    const struct ctl_selection selection = dashboard_selection(a);
+    if (!use(s, q)) {
+        return NULL;
+    }
+    const struct ctl_action *c = &s->action;
+    if (!ctl_action_list(&s->action, q, &selection)) {
+        forget(s);
+        return NULL;
+    }
+    s->description = describe(a, c->count);
+    return json_pack("{s:I,s:I,s:b,s:I,s:I,s:I,s:I,s:I}", "count", (json_int_t)c->count, "list",
+                     (json_int_t)s->number, "has_more", c->from != 0, "below_id",
+                     (json_int_t)c->below_id, "dead_letters", (json_int_t)c->dead_letters,
+                     "retrying", (json_int_t)c->retrying, "of_symfony", (json_int_t)c->of_symfony,
+                     "from_outside", (json_int_t)c->from_outside);
 }
 
 json_t *dashboard_get_clear_count(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct selection *s = begin_or_continue(a, false);
-    const struct ctl_filter filter = dashboard_filter(a);
-    if (!use(s, q)) {
-        return NULL;
-    }
-    if (!ctl_clear_list(&s->clear, q, a->tube, a->state, &filter)) {
-        forget(s);
-        return NULL;
-    }
-    json_t *answer = count_reply(s, a, &s->clear.jobs);
-    ctl_json_set_number(answer, "below_id", s->clear.jobs.below_id);
-    ctl_json_set_number(answer, "dead_letters", s->clear.dead_letters);
-    ctl_json_set_number(answer, "retrying", s->clear.retrying);
-    return answer;
-}
-
-bool dashboard_supports_redrive(struct ctl_queue *q)
-{
-    return ctl_admin_check_release(q->leader, q->targets, CB_OP_REDRIVE, "redriving jobs");
+    return count(q, a, CB_OP_JOB_DELETE);
 }
 
 json_t *dashboard_get_redrive_count(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct selection *s = begin_or_continue(a, true);
-    const struct ctl_filter filter = dashboard_filter(a);
-    if (!use(s, q)) {
-        return NULL;
-    }
-    if (!ctl_redrive_list(&s->redrive, q, a->tube, NULL, &filter) ||
-        !dashboard_supports_redrive(q)) {
-        forget(s);
-        return NULL;
-    }
-    json_t *answer = count_reply(s, a, &s->redrive.jobs);
-    ctl_json_set_number(answer, "of_symfony", s->redrive.of_symfony);
-    ctl_json_set_number(answer, "from_outside", s->redrive.from_outside);
-    return answer;
+    return count(q, a, CB_OP_REDRIVE);
 }
 
 /* ---- batches ---- */
@@ -163,49 +148,42 @@ static struct selection *find_named(const struct dashboard_args *a)
     for (struct selection *s = selections; s < selections + SELECTIONS_MAX; s++) {
         last = s->used > last->used ? s : last;
     }
-    const struct ctl_clear *c = &last->clear;
-    return !a->overview->is_shared && !last->is_filtered && strcmp(a->tube, c->tube) == 0 &&
-                   a->state == c->state && a->below_id == c->jobs.below_id
+    return !a->overview->is_shared && a->tube[0] != '\0' &&
+                   strcmp(a->tube, last->whole_tube) == 0 && a->state == last->state &&
+                   a->below_id == last->action.below_id
                ? last
                : NULL;
 }
 
-static bool use_counted(struct selection *s, struct ctl_queue *q)
-{
-    return use(s != NULL && s->clear.jobs.from == 0 && s->redrive.jobs.from == 0 ? s : NULL, q);
-}
-
 /* The page requests each batch, so it can show progress, and stop. */
-static json_t *batch_reply(struct ctl_batch *b)
+static json_t *apply_batch(struct ctl_queue *q, struct selection *s, enum cb_op op)
 {
-    bool has_more = ctl_batch_next(b) != 0;
-    if (!has_more) {
-        cb_buf_fini(&b->jobs);
+    if (!use(s != NULL && s->action.op == op && s->action.from == 0 ? s : NULL, q)) {
+        return NULL;
     }
-    return json_pack("{s:I,s:b}", "done", (json_int_t)b->done, "has_more", has_more);
+    struct ctl_action *c = &s->action;
+    uint64_t before = c->done;
+    if (!ctl_action_apply(c, q, CTL_BATCH_MAX)) {
+        return NULL;
+    }
+    uint64_t next = ctl_action_next(c);
+    if (next == 0) {
+        ctl_action_fini(c);
+    }
+    json_t *answer = json_pack("{s:I,s:b}", "done", (json_int_t)c->done, "has_more", next != 0);
+    if (op == CB_OP_JOB_DELETE) {
+        ctl_json_set_number(answer, "deleted", c->done - before);
+        ctl_json_set_number(answer, "next", next);
+    }
+    return answer;
 }
 
 json_t *dashboard_post_clear(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct selection *s = a->list != 0 ? find(a->list) : find_named(a);
-    if (!use_counted(s, q)) {
-        return NULL;
-    }
-    struct ctl_clear *c = &s->clear;
-    uint64_t before = c->jobs.done;
-    if (!ctl_clear_batch(c, q)) {
-        return NULL;
-    }
-    json_t *answer = batch_reply(&c->jobs);
-    ctl_json_set_number(answer, "deleted", c->jobs.done - before);
-    ctl_json_set_number(answer, "next", ctl_batch_next(&c->jobs));
-    return answer;
+    return apply_batch(q, a->list != 0 ? find(a->list) : find_named(a), CB_OP_JOB_DELETE);
 }
 
 json_t *dashboard_post_redrive(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct selection *s = find(a->list);
-    return use_counted(s, q) && ctl_redrive_batch(&s->redrive, q, NULL, CTL_BATCH_MAX)
-               ? batch_reply(&s->redrive.jobs)
-               : NULL;
+    return apply_batch(q, find(a->list), CB_OP_REDRIVE);
 }

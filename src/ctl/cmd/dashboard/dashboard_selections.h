@@ -17,6 +17,5 @@ json_t *dashboard_post_clear(struct ctl_queue *q, const struct dashboard_args *a
 json_t *dashboard_post_redrive(struct ctl_queue *q, const struct dashboard_args *a);
 /* Returns a list's fields for the log. */
 struct path dashboard_selection_describe(uint64_t number);
-CB_MUST_USE bool dashboard_supports_redrive(struct ctl_queue *q);
 
 #endif

@@ -102,7 +102,9 @@ function onKey(event) {
 
 $("find-job").onsubmit = (event) => {
   event.preventDefault();
-  action(() => openJob($("job-id").value.replace(/\D/g, "")))();
+  const text = $("job-id").value.trim();
+  if (/^#?\d{1,18}$/.test(text)) action(() => openJob(text.replace("#", "")))();
+  else if (text) location.hash = linkTo("", { view: "finished", grep: text }); // it also names the unfinished matches
 };
 document.onvisibilitychange = refresh;
 document.onkeydown = onKey;

@@ -14,7 +14,6 @@ const versionOf = ({ id, tube, state, kicks }) => ({ id, tube, state, kicks });
 function factsOfWaiting(job) {
   const failure = job.failure ?? { attempts: job.attempts, cause: job.last_failure, origin: job.origin };
   const short = {
-    State: failure.condition ? `${failure.condition} (${job.state})` : job.state,
     Priority: job.priority,
     Age: time(job.age_ms),
     "Time left": job.left_ms ? time(job.left_ms) : "–",
@@ -41,8 +40,8 @@ function factsOfWaiting(job) {
 }
 
 const factsOfFinished = (job) => [
-  { State: job.state, Priority: job.priority, Bytes: number(job.size), Reserves: job.reserves },
-  { Group: visible(job.group), Put: timeOfDay(job.put_ms), Ended: timeOfDay(job.ended_ms), End: endOf(job) },
+  { Priority: job.priority, Bytes: number(job.size), Reserves: job.reserves },
+  { Group: visible(job.group), Put: timeOfDay(job.put_ms), Ended: timeOfDay(job.ended_ms) },
 ];
 
 function drawFacts(job) {
@@ -77,9 +76,16 @@ function drawSteps({ timeline = [], error }) {
   });
 }
 
+function stateOf(job) {
+  const condition = job.failure?.condition;
+  if (job.state === "finished") return `Finished: ${endOf(job)}`;
+  return `State: ${condition ? `${condition} (${job.state})` : job.state}`;
+}
+
 function drawJob(job) {
   const exists = job.state !== "finished";
   setText($("job-title"), `Job ${job.id}${job.type ? ` · ${job.type}` : ""}`);
+  setText($("job-state"), stateOf(job));
   setText($("job-arguments"), visible(job.arguments));
   setText($("job-error"), visible(job.error));
   drawFacts(job);
@@ -93,8 +99,8 @@ function drawJob(job) {
     job.failure?.condition === "failed" && !job.can_redrive && !job.origin && (isFromOutside ? OUTSIDE_ADVICE : SYMFONY_ADVICE),
   ];
   setText($("job-note"), notes.filter(Boolean).join(" "));
-  $("job-kick").disabled = !["buried", "delayed"].includes(job.state);
-  $("job-redrive").disabled = !job.can_redrive;
+  $("job-retry").disabled = !job.can_redrive && job.state !== "delayed";
+  setText($("job-retry"), job.state === "delayed" && !job.failure ? "Run now" : "Retry");
   $("job-delete").disabled = !exists || job.state === "reserved";
 }
 
@@ -138,14 +144,10 @@ export async function openJob(id) {
   stopRefreshing();
   view.job = null;
   updateAddress();
-  const effect = `It becomes ready in ${job.origin ?? job.tube}, with its attempts, reserves and releases reset.`;
-  if (choice === "redrive" && (await agrees("Redrive", `job ${id}`, effect))) {
-    await api("POST", "redrive-job", seen);
-    return `Redrove job ${id}.`;
-  }
-  if (choice === "kick" && (await agrees("Kick", `job ${id}`, "It becomes ready for a worker."))) {
-    await api("POST", "kick", seen);
-    return `Kicked job ${id}.`;
+  const effect = `It becomes ready in ${job.origin ?? job.tube}${job.can_redrive ? ", with its attempts, reserves and releases reset" : ""}.`;
+  if (choice === "retry" && (await agrees(job.can_redrive ? "Retry" : "Run", `job ${id}`, effect))) {
+    await api("POST", job.can_redrive ? "redrive-job" : "kick", seen);
+    return `Job ${id} is ready.`;
   }
   if (choice === "delete" && (await agrees("Delete", `job ${id}`, `It is ${job.state} in ${job.tube}. This cannot be undone.`))) {
     await api("POST", "delete", seen);

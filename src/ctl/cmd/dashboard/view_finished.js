@@ -3,8 +3,10 @@
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { JOBS_SHOWN, JobList, findJobs } from "./page_job_list.js";
 import { linkTo, selectors } from "./page_links.js";
-import { view } from "./page_state.js";
+import { api, view } from "./page_state.js";
 import { count, describeJob, endOf, timeOfDay } from "./page_text.js";
+
+const WAITING_SHOWN = 5;
 
 let search = null; // the latest one for unfinished jobs
 
@@ -17,20 +19,36 @@ function drawRow(row, job) {
   row.querySelector(".name a").href = linkTo(job.tube, { view: "finished", ...selectors() });
 }
 
-// A job that is missing here has often failed, so a search also looks there.
+async function findWaiting(query, isWanted) {
+  let found = { jobs: [], next_tube: "", next: 0 };
+  do {
+    const part = await api("GET", "unfinished", { ...query, filter: found.next_tube, from: found.next, partial: 1 });
+    found = { ...part, jobs: found.jobs.concat(part.jobs) };
+  } while (found.next_tube && found.jobs.length <= WAITING_SHOWN && isWanted());
+  const links = found.jobs.slice(0, WAITING_SHOWN).map(({ id, state, tube }) => ({ text: `job ${id} is ${state} in ${tube} ›`, href: linkTo(tube, { job: id }) }));
+  const other = found.jobs[WAITING_SHOWN];
+  return other ? [...links, { text: `more in ${other.tube} ›`, href: linkTo(other.tube, selectors()) }] : links;
+}
+
+async function findFailures(condition, query, isWanted) {
+  const { jobs, next } = await findJobs("jobs", { ...query, condition, order: "newest" }, JOBS_SHOWN, isWanted);
+  const text = `${next ? "at least " : ""}${count(jobs.length, `${condition} job`)} ›`;
+  return jobs.length ? [{ text, href: linkTo(view.tube, { view: condition, ...selectors() }) }] : [];
+}
+
+// A job that is missing here may have failed, or may still wait or run, so a search also looks there.
 async function drawUnfinished() {
-  const query = { ...selectors(), kind: 0, tube: view.tube, order: "newest" };
+  const query = { ...selectors(), kind: 0, tube: view.tube };
   const mine = (search = {});
   const isWanted = () => search === mine && view.name === "finished";
+  const searches = [findFailures.bind(null, "failed"), findFailures.bind(null, "retrying"), findWaiting];
   const links = [];
   $("unfinished").replaceChildren();
-  for (const condition of view.grep || view.schedule || view.group ? ["failed", "retrying"] : []) {
-    const { jobs = [], next } = await findJobs("jobs", { ...query, condition }, JOBS_SHOWN, isWanted).catch(() => ({}));
+  for (const find of view.grep || view.schedule || view.group ? searches : []) {
+    links.push(...(await find(query, isWanted).catch(({ message }) => [{ text: `unknown. ${message}`, href: location.hash }])));
     if (!isWanted()) return;
-    const text = `Not finished: ${next ? "at least " : ""}${count(jobs.length, `${condition} job`)} ›`;
-    if (jobs.length) links.push({ text, href: linkTo(view.tube, { view: condition, ...selectors() }) });
     drawRows($("unfinished"), "unfinished-link", links, (link) => link.text, (row, link) => {
-      setText(row, link.text);
+      setText(row, `Not finished: ${link.text}`);
       row.href = link.href;
     });
   }

@@ -6,7 +6,6 @@ import { api, refresh, view } from "./page_state.js";
 import { count, time } from "./page_text.js";
 
 function drawSchedules({ schedules, total }) {
-  $("schedules").hidden = !total;
   drawRows($("schedule-rows"), "schedule-row", schedules, (schedule) => schedule.name, (row, schedule) => {
     const { name, tube, every, cron, zone, last_due: last, last_event: event, next: [next] } = schedule;
     const { last_job: job, last_job_state: state, last_job_tube: jobTube } = schedule;
@@ -28,6 +27,7 @@ function drawSchedules({ schedules, total }) {
   });
   const mismatch = schedules.find((schedule) => schedule.zone_mismatch);
   setText($("schedules-note"), [
+    !total && "There are no schedules. 'coolbeans schedule set' adds one.",
     total > schedules.length && `${schedules.length} of ${count(total, "schedule")}.`,
     mismatch && `The leader planned ${mismatch.name} with other data for ${mismatch.zone} than the dashboard's host has. Install the same tzdata on all hosts.`,
   ].filter(Boolean).join(" "));
@@ -37,8 +37,7 @@ $("schedule-filter").oninput = refresh;
 
 export default {
   id: "schedules",
-  isShown: () => !view.name && !view.tube,
-  enter: () => ($("schedules").hidden = true), // until some are known to exist
+  isShown: () => view.name === "schedules",
   load: () => api("GET", "schedules", { filter: $("schedule-filter").value.trim() }),
   draw: (_overview, page) => drawSchedules(page),
 };

@@ -5,7 +5,7 @@ import { $, drawRows, fill, setText } from "./page_draw.js";
 import { past } from "./page_graphs.js";
 import { JobList } from "./page_job_list.js";
 import { api, view } from "./page_state.js";
-import { count, describeActivity, describeJob, number, time, visible } from "./page_text.js";
+import { count, describeActivity, describeJob, number, size, time, visible } from "./page_text.js";
 
 const POLL_MS = 5000; // a worker that polls may sleep for some seconds
 
@@ -34,6 +34,7 @@ function drawFigures(tube) {
 
 function factsOf(tube) {
   const facts = [`${number(tube.watching)} watching`];
+  if (tube.bytes) facts.push(`${size(tube.bytes)} of bodies`);
   const recent = past.samples.slice(-5).filter((sample) => sample.tubes.has(tube.name));
   if (recent.length > 1) {
     const [before, now] = [recent[0], recent.at(-1)];
@@ -80,7 +81,7 @@ function drawChosen(tube) {
   setText($("tube-facts"), tube ? factsOf(tube) : "");
   setText($("pause"), tube?.pause_left_ms ? "Resume" : "Pause");
   setText($("clear"), `Clear${state === "any" ? "" : ` ${state}`}${isNarrowed ? " matches" : ""}`);
-  setText($("redrive"), isNarrowed ? "Redrive matches" : "Redrive");
+  setText($("redrive"), isNarrowed || state !== "any" ? "Redrive matches" : "Redrive");
   $("clear").disabled = !tube || state === "reserved";
   $("kick-buried").disabled = !tube?.buried || isNarrowed; // it would ignore the search
   $("redrive").disabled = !tube;
@@ -113,8 +114,11 @@ function fromFirstPage(outcome) {
   return outcome;
 }
 
+// The list and the buttons select the same jobs.
+const selected = () => ({ tube: view.tube, state: $("state").value, grep: view.grep, group: view.group });
+
 async function clear() {
-  const which = { tube: chosen.name, state: $("state").value, grep: view.grep, group: view.group };
+  const which = selected();
   const counted = await countJobs("count", which);
   const what = `${count(counted.count, which.state === "any" ? "job" : `${which.state} job`)} ${selection(which)}`;
   if (!counted.count) return "There is nothing to delete.";
@@ -127,7 +131,7 @@ async function clear() {
 }
 
 function redrive() {
-  const which = { tube: chosen.name, grep: view.grep, group: view.group };
+  const which = selected();
   return redriveJobs(which, selection(which)).then(fromFirstPage);
 }
 
@@ -157,7 +161,7 @@ export default {
   },
   async load(overview) {
     if (!overview.chosen) return [{}, null];
-    return Promise.all([api("GET", "policy", { tube: view.tube }), list.load({ state: $("state").value, order: $("order").value, kind: 0, schedule: "" })]);
+    return Promise.all([api("GET", "policy", { tube: view.tube }), list.load({ ...selected(), order: $("order").value, kind: 0, schedule: "" })]);
   },
   draw(overview, [policy, page]) {
     drawChosen(overview.chosen);

@@ -4,7 +4,7 @@ import { $, drawRows, fill, setText } from "./page_draw.js";
 import { drawGraph, past, periodOf, pointsOf } from "./page_graphs.js";
 import { linkTo, onControl } from "./page_links.js";
 import { view } from "./page_state.js";
-import { number, time } from "./page_text.js";
+import { number, size, time } from "./page_text.js";
 
 export function describeMatches({ tubes, matches }) {
   if (!matches) return "No tube has that in its name.";
@@ -22,6 +22,7 @@ function drawTubes({ tubes, matches }) {
       retrying: number(tube.retrying),
       failed: number(tube.failed),
       oldest: tube.due ? time(tube.oldest_ready_ms) : "–",
+      bytes: tube.bytes ? size(tube.bytes) : "–",
     });
     Object.assign(row.querySelector("a"), { href: linkTo(tube.name), title: tube.name });
     row.setAttribute("aria-current", tube.name === view.tube);

@@ -17,7 +17,9 @@ static enum cli_exit run_doctor(struct cli *cli)
     struct doctor_facts facts;
     struct doctor_report report;
     doctor_facts_gather(&facts, t, cli->nodes);
-    ctl_history_survey(t, &facts.history);
+    if (ctl_status_leader(&facts.status) != NULL) {
+        ctl_history_survey(t, &facts.history);
+    }
     doctor_judge(&facts, &report);
     (cli->json ? doctor_print_json : doctor_print_text)(&facts, &report, stdout);
     enum cli_exit status = report.n > 0 ? statuses[report.findings[0].check->severity] : CLI_DONE;

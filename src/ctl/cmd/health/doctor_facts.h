@@ -43,7 +43,7 @@ struct doctor_facts {
     struct wire_watch *locked_out;
     uint32_t n_locked_out;
     struct ctl_policies policies; /* empty if they cannot be read */
-    struct ctl_tubes tubes;       /* the same, and if no policy has `group` */
+    struct ctl_tubes tubes;       /* the same, and unless groups are used or puts refused */
     uint64_t forgotten_puts;      /* by all policies together */
     bool is_forgetting;           /* that number rose while it was watched */
     struct ctl_largest largest;

@@ -192,6 +192,22 @@ static void judge_pending(const struct visit *v, const struct cb_pending *p)
 
 /* ---- the cluster ---- */
 
+static void describe_largest_tube(const struct ctl_tubes *tubes, char *text, size_t size)
+{
+    const struct wire_tube_row *largest = NULL;
+    for (size_t i = 0; i < tubes->n; i++) {
+        if (tubes->rows[i].bytes > (largest != NULL ? largest->bytes : 0)) {
+            largest = &tubes->rows[i];
+        }
+    }
+    text[0] = '\0';
+    if (largest != NULL) {
+        (void)snprintf(text, size,
+                       "the largest tube is %.*s (%" PRIu64 " bytes in %" PRIu64 " jobs)",
+                       CTL_TEXT(largest->name), largest->bytes, ctl_tube_jobs(largest));
+    }
+}
+
 static void judge_quorum(const struct visit *v)
 {
     const struct ctl_status *s = &v->facts->status;
@@ -231,7 +247,10 @@ static void judge_quorum(const struct visit *v)
     }
     if (ctl_status_problem(s)[0] != '\0') {
         const char *largest = v->facts->largest.by_jobs;
-        found(v, &check_puts_refused, "%s%s%s", ctl_status_problem(s), separator(largest), largest);
+        char tube[CB_TUBE_NAME_MAX + 100];
+        describe_largest_tube(&v->facts->tubes, tube, sizeof(tube));
+        found(v, &check_puts_refused, "%s%s%s%s%s", ctl_status_problem(s), separator(largest),
+              largest, separator(tube), tube);
     }
     judge_quotas(v, &v->facts->members[v->leader - s->members]);
 }

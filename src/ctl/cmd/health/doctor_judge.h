@@ -26,7 +26,7 @@ struct doctor_check {
 struct doctor_finding {
     const struct doctor_check *check;
     char subject[DOCTOR_LABEL_MAX]; /* "cluster", a member's name or a proxy's label */
-    char seen[CB_WAITS_TEXT_MAX + CB_ADDRESS_MAX];
+    char seen[CB_WAITS_TEXT_MAX + 3 * CB_ADDRESS_MAX];
     struct cb_buf fix;
 };
 

@@ -17,10 +17,10 @@
 #include "ctl/jobs/ctl_record.h"
 
 struct list_options {
-    const char *backup, *state, *sort, *older_than, *since, *until, *schedule;
+    const char *backup, *sort, *older_than, *since, *until, *schedule;
     struct selection_options selection;
     uint64_t limit, from, priority, body_bytes;
-    bool raw, activity, failed, retrying, finished;
+    bool raw, activity, finished;
 };
 
 /* ---- tubes ---- */
@@ -256,68 +256,43 @@ static void print_job(void *data, const struct wire_job_row *job)
     }
 }
 
-static bool read_query(struct cli *cli, struct wire_job_query *query, struct ctl_filter *filter)
+static bool read_query(struct cli *cli, struct ctl_selection *s, struct wire_job_query *query)
 {
     const struct list_options *o = cli->options;
     struct cb_buf *error = &cli->error;
     uint32_t age_s;
-    if (!ctl_text_read_state(o->state, &query->state, error) ||
-        !ctl_text_read_order(o->sort != NULL ? o->sort : "oldest", &query->order, error) ||
-        !ctl_text_read_seconds(o->older_than, &age_s, error) ||
-        !selection_parse(&o->selection, filter, error)) {
+    if (!selection_parse(cli, &o->selection, cli->operands[0], s)) {
+        return false;
+    }
+    s->filter.schedule = o->schedule;
+    *query = ctl_selection_query(s);
+    if (!ctl_text_read_order(o->sort != NULL ? o->sort : "oldest", &query->order, error) ||
+        !ctl_text_read_seconds(o->older_than, &age_s, error)) {
         return false;
     }
     if (query->order == WIRE_ORDER_PRIORITY && query->state > CB_STATE_READY) {
         cb_buf_append_str(error, "only ready jobs are sorted by priority; try --priority-below");
         return false;
     }
-    filter->schedule = o->schedule;
     query->from = o->from;
-    ctl_filter_narrow(filter, query);
     query->body_bytes = (uint32_t)o->body_bytes;
     query->min_age_ms = (uint64_t)age_s * 1000;
     query->priority_below = o->priority;
     return true;
 }
 
-static bool read_condition(struct cli *cli, struct wire_job_query *query)
+/* Returns why the options do not fit a list of existing jobs, or NULL. */
+static const char *find_conflict(const struct list_options *o, const struct wire_job_query *query)
 {
-    const struct list_options *o = cli->options;
-    const char *tube = cli->operands[0];
-    const char *problem = NULL;
-    query->condition = o->failed ? CB_CONDITION_FAILED : o->retrying ? CB_CONDITION_RETRYING : 0;
-    if (o->failed && o->retrying) {
-        problem = "give --failed or --retrying, not both";
-    } else if (tube == NULL && o->selection.group != NULL) {
-        problem = "--group needs a TUBE";
-    } else if (tube == NULL && query->condition == CB_CONDITION_NONE) {
-        problem = "give a TUBE, --failed, --retrying or --finished";
-    } else if (query->condition != CB_CONDITION_NONE && query->order == WIRE_ORDER_PRIORITY) {
-        problem = "failed and retrying jobs can only be sorted by age";
-    }
-    if (problem != NULL) {
-        cb_buf_append_str(&cli->error, problem);
-    }
-    return problem == NULL && (tube == NULL || ctl_text_check_tube(tube, &cli->error));
-}
-
-static void note_job(void *found, const struct wire_job_row *job)
-{
-    (void)job;
-    *(bool *)found = true;
-}
-
-/* Fails for a mistyped name. A tube may have ended while its dead letters remain. */
-static bool
-find_tube(struct ctl_queue *q, const struct wire_job_query *query, struct wire_tube_row *out)
-{
-    struct wire_job_query failed = ctl_queue_query(query->tube);
-    bool found = false;
-    uint64_t next_id;
-    failed.condition = CB_CONDITION_FAILED;
-    return (query->condition != CB_CONDITION_FAILED ||
-            ctl_queue_jobs(q, &failed, 1, note_job, &found)) &&
-           (found || ctl_queue_tube(q, query->tube, out, &next_id));
+    bool has_tube = query->tube[0] != '\0', has_condition = query->condition != CB_CONDITION_NONE;
+    return o->since != NULL || o->until != NULL ? "--since and --until need --finished"
+           : o->schedule != NULL && o->backup != NULL
+               ? "--schedule needs the history, which no backup has"
+           : !has_tube && o->selection.group != NULL ? "--group needs a TUBE"
+           : !has_tube && !has_condition ? "give a TUBE, --failed, --retrying or --finished"
+           : has_condition && query->order == WIRE_ORDER_PRIORITY
+               ? "failed and retrying jobs can only be sorted by age"
+               : NULL;
 }
 
 static bool print_jobs(struct cli *cli,
@@ -332,7 +307,6 @@ static bool print_jobs(struct cli *cli,
                         .body_bytes = o->body_bytes,
                         .shows_failures = query->condition != CB_CONDITION_NONE};
     l.table.align = l.shows_failures ? FAILURES_ALIGN : JOBS_ALIGN;
-    q->adds_errors = l.shows_failures;
     if (l.shows_failures) {
         query->body_bytes = (uint32_t)cb_max(o->body_bytes, CTL_BODY_FAILURE_BYTES);
     } else if (o->body_bytes > 0 && (cli->json || l.body_width != SIZE_MAX)) {
@@ -365,28 +339,25 @@ static void print_group(struct cli *cli, const struct wire_group_row *group)
     cb_buf_fini(&line);
 }
 
-static enum cli_exit run_finished(struct cli *cli)
+static enum cli_exit
+run_finished(struct cli *cli, const struct ctl_selection *s, const struct wire_job_query *query)
 {
     const struct list_options *o = cli->options;
-    const char *tube = cli->operands[0] != NULL ? cli->operands[0] : "";
-    struct wire_job_query query = {0};
-    struct ctl_filter filter;
     struct ctl_history_listing l = {
-        .query.from = o->from, .filter = &filter, .limit = o->limit > 0 ? o->limit : UINT64_MAX};
-    if (!read_query(cli, &query, &filter) ||
-        (cli->operands[0] != NULL && !ctl_text_check_tube(tube, &cli->error)) ||
-        !finished_read_time(o->since, &l.query.since_ms, &cli->error) ||
-        !finished_read_time(o->until, &l.query.until_ms, &cli->error)) {
+        .query.from = o->from, .filter = &s->filter, .limit = o->limit > 0 ? o->limit : UINT64_MAX};
+    if (!finished_read_time(o->since, false, &l.query.since_ms, &cli->error) ||
+        !finished_read_time(o->until, true, &l.query.until_ms, &cli->error)) {
         return CLI_USAGE;
     }
-    if (o->failed || o->retrying || o->backup != NULL || query.state != 0 ||
-        query.min_age_ms != 0 || query.priority_below != 0 || query.order == WIRE_ORDER_PRIORITY) {
+    if (s->condition != CB_CONDITION_NONE || o->backup != NULL || s->state != 0 ||
+        query->min_age_ms != 0 || query->priority_below != 0 ||
+        query->order == WIRE_ORDER_PRIORITY) {
         return cli_usage(
             cli,
             "--finished selects only by --since, --until, --schedule, --group, --where and --grep");
     }
-    (void)snprintf(l.query.tube, sizeof(l.query.tube), "%s", tube);
-    l.query.is_oldest_first = o->sort != NULL && query.order == WIRE_ORDER_OLDEST;
+    memcpy(l.query.tube, query->tube, sizeof(l.query.tube));
+    l.query.is_oldest_first = o->sort != NULL && query->order == WIRE_ORDER_OLDEST;
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     return q != NULL && finished_list(cli, q, &l, o->body_bytes) ? CLI_DONE : CLI_FAILED;
 }
@@ -394,33 +365,28 @@ static enum cli_exit run_finished(struct cli *cli)
 static enum cli_exit run_jobs(struct cli *cli)
 {
     const struct list_options *o = cli->options;
-    if (o->finished) {
-        return run_finished(cli);
-    }
-    if (o->since != NULL || o->until != NULL) {
-        return cli_usage(cli, "--since and --until need --finished");
-    }
-    if (o->schedule != NULL && o->backup != NULL) {
-        return cli_usage(cli, "--schedule needs the history, which no backup has");
-    }
-    struct wire_job_query query = ctl_queue_query(cli->operands[0] != NULL ? cli->operands[0] : "");
-    struct wire_tube_row tube = {0};
+    struct ctl_selection s;
+    struct wire_job_query query;
+    struct wire_tube_row tube;
     struct wire_group_row group = {0};
-    struct ctl_filter filter;
-    if (!read_query(cli, &query, &filter) || !read_condition(cli, &query)) {
+    uint64_t next_id;
+    if (!read_query(cli, &s, &query)) {
         return CLI_USAGE;
     }
+    if (o->finished) {
+        return run_finished(cli, &s, &query);
+    }
+    if (find_conflict(o, &query) != NULL) {
+        return cli_usage(cli, find_conflict(o, &query));
+    }
     struct ctl_queue *q = ctl_queue_open(cli, o->backup);
-    if (q == NULL || (query.condition != CB_CONDITION_NONE && !ctl_queue_check_tracking(q)) ||
-        (query.tube[0] != '\0' && !find_tube(q, &query, &tube)) ||
-        (filter.group != NULL && !ctl_queue_group(q, &query, &group)) ||
-        !selection_note_ungrouped(q, query.tube, &filter) ||
-        !print_jobs(cli, q, &tube, &query, &filter)) {
+    if (q == NULL || !ctl_queue_check_selection(q, &s, &tube, &next_id) ||
+        (s.filter.group != NULL && !ctl_queue_group(q, &query, &group)) ||
+        !print_jobs(cli, q, &tube, &query, &s.filter) || !selection_note_missed(q, &s)) {
         return CLI_FAILED;
     }
-    selection_note_unsearched(q);
     cb_buf_append_str(&cli->out, cli->json ? "]" : "");
-    if (filter.group != NULL) {
+    if (s.filter.group != NULL) {
         print_group(cli, &group);
     }
     if (cli->json) {
@@ -433,10 +399,6 @@ static enum cli_exit run_jobs(struct cli *cli)
 }
 
 static const struct cb_option jobs_flags[] = {
-    {CLI_OPTION(list_options, failed, "failed", FLAG, NULL),
-     .help = "only buried jobs and dead letters"},
-    {CLI_OPTION(list_options, retrying, "retrying", FLAG, NULL),
-     .help = "only jobs that are delayed after a failed attempt"},
     {CLI_OPTION(list_options, finished, "finished", FLAG, NULL),
      .help = "list finished jobs, from the history of tubes with the policy 'keep'"},
     {CLI_OPTION(list_options, since, "since", STRING, "TIME"),
@@ -445,9 +407,7 @@ static const struct cb_option jobs_flags[] = {
      .help = "only jobs that finished before TIME"},
     {CLI_OPTION(list_options, schedule, "schedule", STRING, "NAME"),
      .help = "only jobs that this schedule has put; it needs the policy 'keep'"},
-    SELECTION_FLAGS(list_options),
-    {CLI_OPTION(list_options, state, "state", STRING, "STATE"), .def = "any",
-     .help = "only ready, reserved, delayed or buried jobs"},
+    SELECTION_FLAGS(list_options, "only ready, reserved, delayed or buried jobs"),
     {CLI_OPTION(list_options, older_than, "older-than", STRING, "TIME"), .def = "0s",
      .help = "only jobs of at least this age"},
     {CLI_OPTION(list_options, priority, "priority-below", NUMBER, "N"), .min = 1,
@@ -581,7 +541,8 @@ static enum cli_exit run_show(struct cli *cli)
         return CLI_FAILED;
     }
     if (!q->access->read(q, id, true, &job)) {
-        return q->is_missing && finished_show(cli, q, id, o->raw) ? CLI_DONE : CLI_FAILED;
+        /* The history needs no quorum. */
+        return finished_show(cli, q, id, o->raw) ? CLI_DONE : CLI_FAILED;
     }
     bool reaches_nodes = !o->raw && ctl_queue_try_leader(q, find_holder, &job);
     if (o->raw) {

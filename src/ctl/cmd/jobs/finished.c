@@ -1,6 +1,8 @@
 #include "ctl/cmd/jobs/finished.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <time.h>
 
 #include "common/base/cb_duration.h"
@@ -13,31 +15,88 @@
 
 #define ROWS_ALIGNED 1000 /* limits the rows that are collected to find the columns' widths */
 
-static bool read_date(const char *text, time_t *out)
+#define UNIX_TIME_MIN 1000000000
+
+/* Returns the earlier or the later moment of a local time, which differ in an hour that repeats. */
+static time_t local_time(struct tm fields, bool is_end)
 {
-    static const char *const formats[] = {"%F %T", "%FT%T", "%F %R", "%FT%R", "%F"};
-    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
-        struct tm fields = {.tm_isdst = -1};
-        const char *rest = strptime(text, formats[i], &fields);
-        if (rest != NULL && (rest[0] == '\0' || strcmp(rest, "Z") == 0)) {
-            int day = fields.tm_mday;
-            *out = rest[0] == 'Z' ? timegm(&fields) : mktime(&fields);
-            return *out > 0 && fields.tm_mday == day; /* February 30 would become March */
-        }
+    struct tm guess = fields;
+    guess.tm_isdst = -1;
+    time_t found = mktime(&guess);
+    for (int is_dst = 0; is_dst <= 1; is_dst++) {
+        struct tm other = fields;
+        other.tm_isdst = is_dst;
+        time_t seconds = mktime(&other);
+        found = other.tm_hour == fields.tm_hour && other.tm_min == fields.tm_min &&
+                        is_end == (seconds > found)
+                    ? seconds
+                    : found;
     }
-    return false;
+    return found;
 }
 
-bool finished_read_time(const char *text, uint64_t *ms, struct cb_buf *error)
+/* Reads what follows the fields: a fraction, and a zone. An end covers its whole second. */
+static bool
+read_rest(const char *rest, struct tm fields, bool has_seconds, bool is_end, uint64_t *ms)
+{
+    struct tm day = fields, zone = {0};
+    uint64_t fraction_ms = has_seconds && is_end ? 999 : 0;
+    if (has_seconds && (rest[0] == '.' || rest[0] == ',') && isdigit((unsigned char)rest[1])) {
+        fraction_ms = 0;
+        for (uint64_t unit = 100; isdigit((unsigned char)*++rest); unit /= 10) {
+            fraction_ms += unit * (uint64_t)(*rest - '0');
+        }
+    }
+    rest += strspn(rest, " ");
+    const char *end = strcmp(rest, "UTC") == 0 ? ""
+                      : rest[0] != '\0'        ? strptime(rest, "%z", &zone)
+                                               : rest;
+    time_t as_utc = timegm(&day);
+    time_t seconds = rest[0] != '\0' ? as_utc - zone.tm_gmtoff : local_time(fields, is_end);
+    *ms = (uint64_t)seconds * 1000 + fraction_ms;
+    return end != NULL && end[0] == '\0' && seconds > 0 &&
+           day.tm_mday == fields.tm_mday; /* not February 30 */
+}
+
+static bool read_date(const char *text, bool is_end, uint64_t *ms)
+{
+    static const char *const formats[] = {"%F %T", "%FT%T", "%F %R", "%FT%R", "%F", "%Y%m%d"};
+    struct tm fields;
+    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+        bool is_compact = formats[i][1] == 'Y';
+        fields = (struct tm){0};
+        const char *rest = strptime(text, formats[i], &fields);
+        if (rest != NULL &&
+            (!is_compact || (strlen(text) == 8 && rest[0] == '\0' && fields.tm_year >= 100)) &&
+            read_rest(rest, fields, i < 2, is_end, ms)) {
+            return true;
+        }
+    }
+    time_t now = time(NULL);
+    if ((strcmp(text, "today") != 0 && strcmp(text, "yesterday") != 0) ||
+        localtime_r(&now, &fields) == NULL) {
+        return false;
+    }
+    fields = (struct tm){.tm_year = fields.tm_year,
+                         .tm_mon = fields.tm_mon,
+                         .tm_mday = fields.tm_mday - (text[0] == 'y')};
+    *ms = (uint64_t)local_time(fields, false) * 1000;
+    return true;
+}
+
+bool finished_read_time(const char *text, bool is_end, uint64_t *ms, struct cb_buf *error)
 {
     uint64_t ago_ns;
-    time_t seconds;
     *ms = 0;
-    if (text != NULL && cb_duration_parse_ns(cb_span_str(text), &ago_ns)) {
+    if (text == NULL || read_date(text, is_end, ms)) {
+        return true;
+    }
+    uint64_t number = text[strspn(text, "0123456789")] == '\0' ? strtoull(text, NULL, 10) : 0;
+    if (number >= UNIX_TIME_MIN && number < CB_ID_MAX / 1000) {
+        *ms = number * 1000 + (is_end ? 999 : 0);
+    } else if (cb_duration_parse_ns(cb_span_str(text), &ago_ns)) {
         *ms = cb_max(cb_excess(cb_clock_wall_ns(cb_clock_system()), ago_ns) / CB_NS_PER_MS, 1);
-    } else if (text != NULL && read_date(text, &seconds)) {
-        *ms = (uint64_t)seconds * 1000;
-    } else if (text != NULL) {
+    } else {
         cb_buf_append_str(error, "invalid time '");
         ctl_text_preview(error, cb_span_str(text), 0, CTL_TYPED_MAX);
         cb_buf_append_str(error,
@@ -118,7 +177,7 @@ bool finished_list(struct cli *cli,
                       cli->json ? "" : "ID\tTUBE\tENDED\tEND\tRESERVES\tERROR\tJOB\n");
     bool ok = ctl_history_list(h, l, print_record, &rows, &cli->error);
     /* An empty list would say that no job has finished. */
-    if (ok && l->query.tube[0] != '\0' && coverage->kept_ms == 0) {
+    if (ok && l->query.tube[0] != '\0' && coverage->kept_ms == 0 && coverage->is_recording) {
         cb_buf_printf(&cli->error,
                       "%s has no history; to start one, run: coolbeans policy set '%s' keep=24h%s",
                       l->query.tube, l->query.tube, ctl_text_namespace_flag());
@@ -180,10 +239,12 @@ print_finished(struct cb_buf *out, const struct wire_record *r, const struct ctl
 
 bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_raw)
 {
-    const struct wire_record *r = ctl_history_find(ctl_queue_history(q), id, true);
+    const struct wire_record *r = ctl_history_find(ctl_queue_history(q), id, q->is_missing);
     const struct ctl_coverage *coverage = ctl_history_coverage(ctl_queue_history(q));
     if (r == NULL || r->position == 0) {
-        ctl_record_explain_absence(&cli->error, id, coverage);
+        if (q->is_missing) {
+            ctl_record_explain_absence(&cli->error, id, coverage);
+        }
         return false;
     }
     cb_buf_clear(&cli->error);
@@ -209,8 +270,8 @@ void finished_add_timeline(struct cli *cli, struct ctl_queue *q, uint64_t id, js
 {
     const struct wire_record *r = ctl_history_find(ctl_queue_history(q), id, false);
     const struct ctl_coverage *coverage = ctl_history_coverage(ctl_queue_history(q));
-    if (coverage->exists && !coverage->is_readable) {
-        fprintf(stderr, "Note: cannot read the job's steps and error texts (%.*s).\n",
+    if (r == NULL && coverage->exists && cb_buf_len(&coverage->problems) > 0) {
+        fprintf(stderr, "Note: the job's steps and error texts may be missing (%.*s).\n",
                 CTL_TEXT(cb_buf_span(&coverage->problems)));
     }
     if (r == NULL) {

@@ -1,47 +1,58 @@
-/* The options by which commands select jobs, and what they print while they work on a selection.
+/* The options by which commands select jobs, and the course of a command that changes those.
  *
- * Owns:     nothing; a filter borrows from the arguments.
+ * Owns:     nothing; a selection borrows from the arguments.
  * Threads:  one.
- * Errors:   false with one line in `error`. */
+ * Errors:   false or a status, with one line in `cli->error`. */
 #ifndef CB_CTL_CMD_JOBS_SELECTION_H
 #define CB_CTL_CMD_JOBS_SELECTION_H
 
-#include "ctl/jobs/ctl_queue.h"
+#include "ctl/jobs/ctl_action.h"
 
 struct selection_options {
-    const char *group, *grep;
+    const char *state, *group, *grep; /* NULL: not given */
     struct cb_option_list where;
+    bool failed, retrying;
 };
 
 /* The rows for a `struct type` that has these options as its member `selection`. */
 /* clang-format off */
-#define SELECTION_FLAGS(type) \
+#define SELECTION_FLAGS(type, state_help) \
+    {CLI_OPTION(type, selection.state, "state", STRING, "STATE"), .help = state_help}, \
+    {CLI_OPTION(type, selection.failed, "failed", FLAG, NULL), \
+     .help = "only buried jobs and dead letters, also those that have left the tube"}, \
+    {CLI_OPTION(type, selection.retrying, "retrying", FLAG, NULL), \
+     .help = "only jobs that are delayed after a failed attempt"}, \
     {CLI_OPTION(type, selection.group, "group", STRING, "VALUE"), \
      .help = "only jobs of this group"}, \
     {CLI_OPTION(type, selection.where, "where", LIST, "PATH=VALUE"), \
      .help = "only jobs whose JSON body has exactly this value; can be repeated"}, \
     {CLI_OPTION(type, selection.grep, "grep", STRING, "TEXT"), \
-     .help = "only jobs with TEXT anywhere in their body"}
+     .help = "only jobs with TEXT in their body, or with --failed or --retrying in their error text"}
 /* clang-format on */
 
-static inline bool selection_is_given(const struct selection_options *o)
+/* Returns true if an option other than --state is given. Only the nodes can evaluate those. */
+static inline bool selection_is_narrow(const struct selection_options *o)
 {
-    return o->group != NULL || o->grep != NULL || o->where.len > 0;
+    return o->group != NULL || o->grep != NULL || o->where.len > 0 || o->failed || o->retrying;
 }
 
-CB_MUST_USE bool
-selection_parse(const struct selection_options *o, struct ctl_filter *out, struct cb_buf *error);
-/* Prints a note if the filter has a group, and jobs of the tube have none. A flood of jobs usually
- * comes before the policy. */
-CB_MUST_USE bool
-selection_note_ungrouped(struct ctl_queue *q, const char *tube, const struct ctl_filter *filter);
+/* `tube` may be NULL. */
+CB_MUST_USE bool selection_parse(struct cli *cli,
+                                 const struct selection_options *o,
+                                 const char *tube,
+                                 struct ctl_selection *out);
+/* After a listing, prints which jobs it may have missed: those without a group, and those whose
+ * error texts are lost. */
+CB_MUST_USE bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s);
 
-/* Prints a note if a search may have missed jobs, because their error texts are lost. */
-void selection_note_unsearched(const struct ctl_queue *q);
-
-/* Prints the progress once a second. `*shown_ns` is 0 at the first call. */
-void selection_show_progress(uint64_t *shown_ns, uint64_t done, uint64_t total);
-/* Erases the progress from a terminal. */
-void selection_end_progress(void);
+/* Lists the jobs, prompts before it deletes any, changes at most `rate` a second unless that is 0,
+ * and prints the result. */
+enum cli_exit selection_act(struct cli *cli,
+                            struct ctl_queue *q,
+                            const struct ctl_selection *s,
+                            struct ctl_action a,
+                            uint64_t rate);
+/* Prints "kicked 3 jobs" or {"kicked":3}. */
+void selection_print_count(struct cli *cli, enum cb_op op, uint64_t n);
 
 #endif

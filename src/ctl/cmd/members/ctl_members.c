@@ -100,6 +100,15 @@ static void note_lost_history(const struct ctl_targets *t, const char *name)
                 "gets a copy; 'coolbeans doctor' shows how to save it.\n",
                 name, history.sole_period);
     }
+    bool has_replied = false;
+    for (unsigned i = 0; i < history.n; i++) {
+        has_replied |= strcmp(history.members[i].name, name) == 0;
+    }
+    if (history.is_in_use && !has_replied) {
+        fputs("Note: that member's history of jobs cannot be read; records that only it has go "
+              "with it.\n",
+              stderr);
+    }
 }
 
 /* `question` is NULL unless the change removes a member. */

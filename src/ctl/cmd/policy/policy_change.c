@@ -237,7 +237,7 @@ static bool approve(void *data, const struct cb_policies *before, const struct c
         history_loss_describe(r->queue, before, after, &losses);
     }
     if (ok && cb_buf_len(&losses) > 0) {
-        if (!r->cli->yes && !r->is_dry) {
+        if (!r->cli->yes && !r->is_dry && (prompt == CLI_ASK || isatty(STDIN_FILENO))) {
             visit_differences(&r->change, append_difference, &differences);
         }
         fprintf(stderr, "%.*s%.*s", CTL_TEXT(cb_buf_span(&differences)),

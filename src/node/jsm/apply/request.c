@@ -1,5 +1,6 @@
 /* A proxy's requests: those about a connection itself, and its client's commands. */
 #include "node/jsm/apply/apply.h"
+#include "node/jsm/features/activity.h"
 #include "node/jsm/features/event.h"
 #include "node/jsm/features/namespace.h"
 #include "node/jsm/features/pause.h"
@@ -69,6 +70,7 @@ static void apply_to_conn(struct jsm_conn *c, uint64_t number, const struct cb_c
         return;
     case CB_OP_JOB_ERROR:
         jsm_event_error(c, cmd);
+        jsm_activity_note_error(c, cmd->id);
         return;
     case CB_OP_RESERVE_AHEAD:
         jsm_reserve_ahead(c, number, cmd->count);

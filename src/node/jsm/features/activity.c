@@ -150,8 +150,49 @@ static void add_duration(struct jsm_tube *t, enum jsm_duration kind, uint64_t ns
     }
 }
 
+#define SERVED_MAX (sizeof(((struct jsm_conn *)NULL)->served) / sizeof(uint64_t))
+#define SERVED_S 600
+
+static uint64_t served_key(const struct jsm *m, struct cb_span tube)
+{
+    return cb_hash(tube.ptr, tube.len) << 32 | (uint32_t)(m->now_ns / CB_NS_PER_S);
+}
+
+static void note_served(struct jsm_conn *c, const struct jsm_tube *t)
+{
+    uint64_t key = served_key(t->machine, jsm_tube_name(t));
+    size_t i = 0;
+    while (i + 1 < SERVED_MAX && c->served[i] >> 32 != key >> 32) {
+        i++;
+    }
+    memmove(c->served + 1, c->served, i * sizeof(key));
+    c->served[0] = key;
+}
+
+bool jsm_activity_has_served(const struct jsm_conn *c, struct cb_span tube)
+{
+    uint64_t key = served_key(c->session->machine, tube);
+    bool has_served = false;
+    for (size_t i = 0; i < SERVED_MAX; i++) {
+        has_served |= key - c->served[i] <= SERVED_S;
+    }
+    return has_served;
+}
+
+void jsm_activity_note_error(struct jsm_conn *c, uint64_t id)
+{
+    const struct jsm_job *j = jsm_job_get(c->session->machine, id);
+    c->erring_run = j != NULL && j->holder == c ? j->seq + 1 : c->erring_run;
+}
+
+bool jsm_activity_has_error(const struct jsm_job *j)
+{
+    return j->holder->erring_run == j->seq + 1;
+}
+
 void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns)
 {
+    note_served(j->holder, j->tube);
     j->touched_ms = 0;
     if (j->reserves == 1) {
         add_duration(j->tube, JSM_WAITED, cb_excess(jsm_job_age_ns(j), due_age_ns));

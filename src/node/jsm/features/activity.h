@@ -47,7 +47,13 @@ void jsm_activity_tube_begins(struct jsm_tube *t);
 void jsm_activity_tube_ends(struct jsm_tube *t);
 /* `due_age_ns` is the job's age when it was first due. */
 void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns);
-/* These three need a reserved job. */
+/* Returns true if the connection has reserved a job of the tube in the last ten minutes, and since
+ * then of fewer than four others. */
+bool jsm_activity_has_served(const struct jsm_conn *c, struct cb_span tube);
+/* The connection has sent an error text for this job. */
+void jsm_activity_note_error(struct jsm_conn *c, uint64_t id);
+/* These four need a reserved job. */
+bool jsm_activity_has_error(const struct jsm_job *j);
 void jsm_activity_touch(struct jsm_job *j);
 void jsm_activity_run_ends(const struct jsm_job *j);
 uint64_t jsm_activity_running_ns(const struct jsm_job *j);

@@ -190,6 +190,15 @@ const struct jsm_namespace *jsm_namespace_find(const struct jsm *m, struct cb_sp
     return first != NULL ? first->ns : NULL;
 }
 
+bool jsm_namespace_has_letter(const struct jsm *m,
+                              struct cb_span ns,
+                              const struct jsm_job_view *job)
+{
+    struct cb_span other = cb_namespace_of(job->tube);
+    return !cb_namespace_contains(ns, job->tube) && cb_namespace_contains(ns, job->origin) &&
+           (other.len == 0 || jsm_namespace_find(m, other) == NULL);
+}
+
 uint32_t jsm_namespace_tube_count(const struct jsm_namespace *ns)
 {
     return ns != NULL ? ns->n_tubes : 0;

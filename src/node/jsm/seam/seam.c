@@ -508,8 +508,11 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
     }
     /* Operators see a failure also in a tube without a policy. */
     uint32_t cause = why == JSM_BY_BURY ? CB_CAUSE_BURY : jsm_retry_failure_of(j, why);
-    if (cause != 0) {
+    /* A release that does not count still follows a failure if the worker has reported one. */
+    if (cause != 0 || (why == JSM_BY_RELEASE && jsm_activity_has_error(j))) {
         jsm_activity_add_failure(j->tube);
+    }
+    if (cause != 0) {
         jsm_failure_record(j, cause);
     } else if (why == JSM_BY_RELEASE && j->delay > 0) {
         jsm_failure_record(j, CB_CAUSE_POSTPONED);

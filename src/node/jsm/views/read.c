@@ -47,6 +47,7 @@ void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out
         .buried = t->buried.len,
         .dead_letters = t->n_dead_letters,
         .retrying = cb_min(t->n_retrying, t->delayed.len),
+        .body_bytes = t->body_bytes,
         .using_ = t->n_using,
         .watching = t->n_watching,
         .waiting = t->waiters.len,

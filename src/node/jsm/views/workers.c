@@ -33,7 +33,9 @@ list_session(const struct jsm_session *s, const struct jsm_tube *t, struct jsm_w
         if (s->id == l->session && c->seq < l->seq) {
             continue;
         }
-        bool is_wanted = c->is_worker && (t == NULL || jsm_conn_find_watch(c, t) != NULL);
+        bool is_wanted =
+            c->is_worker && (l->tube.len == 0 || (t != NULL && jsm_conn_find_watch(c, t) != NULL) ||
+                             jsm_activity_has_served(c, l->tube));
         if (l->steps == 0 || (is_wanted && !offer(l, c))) {
             l->session = s->id;
             l->seq = c->seq;
@@ -47,8 +49,8 @@ list_session(const struct jsm_session *s, const struct jsm_tube *t, struct jsm_w
 void jsm_list_workers(const struct jsm *m, struct jsm_worker_listing *l)
 {
     const struct jsm_tube *t = l->tube.len > 0 ? jsm_tube_find(m, l->tube) : NULL;
-    const struct jsm_session *s = l->tube.len == 0 || t != NULL ? jsm_session_next(m, NULL) : NULL;
-    for (; s != NULL; s = jsm_session_next(m, s)) {
+    for (const struct jsm_session *s = jsm_session_next(m, NULL); s != NULL;
+         s = jsm_session_next(m, s)) {
         if (s->id >= l->session && !list_session(s, t, l)) {
             return;
         }

@@ -33,7 +33,7 @@ static void values_are_compared_exactly(void **state)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct ctl_filter f = {0};
         assert_null(ctl_filter_add_field(&f, cases[i].where));
-        assert_int_equal(ctl_filter_matches(&f, cb_span_str(cases[i].body), CB_SPAN_NULL),
+        assert_int_equal(ctl_filter_matches(&f, cb_span_str(cases[i].body), 0, CB_SPAN_NULL),
                          cases[i].matches);
     }
 }
@@ -44,10 +44,10 @@ static void all_parts_must_match(void **state)
     struct ctl_filter f = {.grep = "x"};
     assert_null(ctl_filter_add_field(&f, "0=1"));
     assert_null(ctl_filter_add_field(&f, "1=2"));
-    assert_true(ctl_filter_matches(&f, cb_span_str("[1,2,\"x\"]"), CB_SPAN_NULL));
-    assert_false(ctl_filter_matches(&f, cb_span_str("[0,2,\"x\"]"), CB_SPAN_NULL));
-    assert_false(ctl_filter_matches(&f, cb_span_str("[1,0,\"x\"]"), CB_SPAN_NULL));
-    assert_false(ctl_filter_matches(&f, cb_span_str("[1,2]"), CB_SPAN_NULL));
+    assert_true(ctl_filter_matches(&f, cb_span_str("[1,2,\"x\"]"), 0, CB_SPAN_NULL));
+    assert_false(ctl_filter_matches(&f, cb_span_str("[0,2,\"x\"]"), 0, CB_SPAN_NULL));
+    assert_false(ctl_filter_matches(&f, cb_span_str("[1,0,\"x\"]"), 0, CB_SPAN_NULL));
+    assert_false(ctl_filter_matches(&f, cb_span_str("[1,2]"), 0, CB_SPAN_NULL));
 }
 
 static void mistakes_are_refused(void **state)

@@ -77,6 +77,7 @@ struct check {
     char tube[8], text[16];
     uint64_t applied; /* by every member that answers */
     uint64_t missed;  /* an entry before which some member may not know what was removed */
+    uint64_t unseen;  /* the same for all members */
     struct copy copies[RIG_ENTRIES_MAX]; /* the best of each, by id */
     bool is_listed[RIG_ENTRIES_MAX];
     uint64_t last_end_ms;
@@ -152,11 +153,13 @@ static void read_members(struct check *c)
         is_change_known |= answers[i] && m->started < changed && m->applied >= changed;
     }
     c->applied = rig.last;
+    c->unseen = UINT64_MAX;
     for (size_t i = 0; i < RIG_MEMBERS; i++) {
         struct rig_member *m = &rig.members[i];
         if (answers[i] && rig.log[m->applied].stamp_ms >= reported_ms) {
             read_member(c, m);
             c->applied = cb_min(c->applied, m->applied);
+            c->unseen = cb_min(c->unseen, m->applied >= changed ? m->unseen : UINT64_MAX);
             c->missed = cb_max(c->missed,
                                m->applied < changed && !is_change_known ? UINT64_MAX : m->missed);
         }
@@ -198,7 +201,8 @@ static void check_record(const struct check *c, const struct wire_record *r)
     EXPECT(cb_span_eq(r->tube, cb_span_str(rig_tubes[j->tube])), r->id);
     EXPECT(r->body.len == 0 || cb_span_eq(r->body, rig_body(r->id)), r->id);
     /* An unknown end is later than the real one, and its record lasts that much longer. */
-    EXPECT(!shown.has_real_end || !is_removed(j, 2) || j->end < c->missed, r->id);
+    EXPECT(!shown.has_real_end || !is_removed(j, 2) || j->end < cb_min(c->missed, c->unseen),
+           r->id);
     EXPECT(shown.has_real_end == best->has_real_end && shown.steps >= best->steps, r->id);
     EXPECT(shown.has_body == best->has_body && shown.errors == best->errors, r->id);
     (void)check_steps(c, r);
@@ -250,7 +254,9 @@ static void check_job(const struct check *c, struct ctl_history *h, uint64_t id,
     const struct rig_job *j = &rig.jobs[id];
     const struct copy *best = &c->copies[id];
     bool is_selected = c->tube[0] == '\0' || strcmp(c->tube, rig_tubes[j->tube]) == 0;
-    EXPECT(c->is_listed[id] == (is_selected && best->has_text), id);
+    EXPECT(c->is_listed[id] == (is_selected && best->has_text) ||
+               (!c->is_listed[id] && is_removed(j, 0)),
+           id);
     /* A list of all tubes makes its claim only for the times at which a tube had `keep`. */
     bool is_claimed =
         is_selected && RIG_WALL_MS + rig.log[j->put].stamp_ms >= since_ms && j->end != 0 &&
@@ -258,7 +264,7 @@ static void check_job(const struct check *c, struct ctl_history *h, uint64_t id,
         (c->tube[0] != '\0' ? keep_ms(rig.last, j) > 0 : last_unkept(j) == 0 && !is_removed(j, 0));
     if (is_claimed || below(4) == 0) {
         const struct wire_record *r = ctl_history_find(h, id, false);
-        EXPECT((r != NULL) == (best->steps > 0), id);
+        EXPECT((r != NULL) == (best->steps > 0) || (r == NULL && is_removed(j, 0)), id);
         EXPECT(!is_claimed || (r != NULL && r->body.len > 0 && check_steps(c, r) == 0), id);
         if (r != NULL) {
             check_record(c, r);
