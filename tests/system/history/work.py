@@ -2,7 +2,12 @@
 """`coolbeans work` runs a command for each job, keeps the job while it runs, and leaves no process behind."""
 
 import contextlib
+import os
 import pathlib
+import pty
+import signal
+import subprocess
+import time
 
 from cbtest import testing
 from cbtest.cluster import Cluster
@@ -10,16 +15,24 @@ from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
 from history import keep
 
-# Notes its process, and that of a grandchild, and then waits for the test.
-WAITS = "sleep 600 & echo $$ $! >>started; while [ ! -e go ]; do sleep 0.05; done; kill $!"
+# Notes its process, and that of a grandchild in another session, and then waits for the test.
+WAITS = "setsid sleep 600 & echo $$ $! >>started; while [ ! -e go ]; do sleep 0.05; done; kill $!"
+FLOOD_BYTES = 40_000_000  # more than `work` buffers
 
 
 @contextlib.contextmanager
-def working(c, script, *flags, address=None):
+def cluster(options, name):
+    with Cluster(options, name, nodes=1) as c, c.client() as client:
+        client.use("t")
+        yield c, client
+
+
+def working(c, script, *flags, address=None, **how):
+    """`script` is a text for sh, or the path of a program."""
     tool = c.tool.using("--proxy", address or c.listen)
     tool.cwd = c.dir
-    with tool.running("work", "t", *flags, "--", "sh", "-c", script) as process:
-        yield process
+    command = ["sh", "-c", script] if isinstance(script, str) else [script]
+    return tool.running("work", "t", *flags, "--", *command, **how)
 
 
 def starts(c, count):
@@ -33,12 +46,27 @@ def starts(c, count):
     return [int(pid) for line in lines for pid in line.split()]
 
 
-def wait_until_gone(pids):
-    def runs(pid):
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            return ") Z " not in pathlib.Path(f"/proc/{pid}/stat").read_text()
+def runs(pid):
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return ") Z " not in pathlib.Path(f"/proc/{pid}/stat").read_text()
 
+
+def wait_until_gone(pids):
     until("the end of the command's processes", 30, lambda: not any(map(runs, pids)))
+
+
+def children(pid):
+    lists = pathlib.Path(f"/proc/{pid}/task").glob("*/children")
+    return [int(child) for path in lists for child in path.read_text().split()]
+
+
+def names(pid):
+    """Returns what `killall` and `pkill -f` take for the name of its program."""
+    return b" ".join(pathlib.Path(f"/proc/{pid}/{file}").read_bytes().split(b"\0")[0] for file in ("comm", "cmdline"))
+
+
+def error_of(c, job):
+    return c.tool.json("show", job, c.via_proxy).get("error")
 
 
 def count(client, state):
@@ -47,9 +75,8 @@ def count(client, state):
 
 def it_deletes_retries_and_buries(options):
     script = 'cat >job-$COOLBEANS_JOB_TUBE-$COOLBEANS_JOB_ID; echo "Error $COOLBEANS_JOB_ATTEMPT" >&2; echo noise >&2'
-    with Cluster(options, "work", nodes=1) as c, c.client() as client:
+    with cluster(options, "work") as (c, client):
         keep(c, "unused", "keep=1s")
-        client.use("t")
         body = b"$(touch pwned)\0\xff" * 3000
         good, bad = client.put(body), client.put(b"bad")
         with working(c, f"{script}; [ $COOLBEANS_JOB_ID = {good} ] || exit 3", "--parallel", 2):
@@ -61,21 +88,21 @@ def it_deletes_retries_and_buries(options):
                 client.kick(1)
         equal((c.dir / f"job-t-{good}").read_bytes(), body, "the command's input")
         equal(client.stats_tube("t")["cmd-delete"], 1, "deleted jobs")
-        untouched = client.put(b"x", pri=0)
-        c.tool("work", "t", "--proxy", c.listen, "--", c.dir / "missing", code=1)
-        equal(client.stats_job(untouched)["reserves"], 0, "the tries that a missing command has used")
+        with working(c, "echo the database is down; exit 1", "--tries", 1):
+            job = client.put(b"x")
+            until("the reason", 30, lambda: error_of(c, job) == "exit status 1: the database is down")
 
 
 def it_keeps_its_job_through_restarts(options):
     with Cluster(options, "restarts", nodes=1, proxies=2) as c, c.client("p2") as client:
         client.use("t")
-        short, long = client.put(b"x", ttr=2), client.put(b"y", ttr=60)
+        short, long = client.put(b"x", ttr=4), client.put(b"y", ttr=60)
         with working(c, WAITS, "--parallel", 3) as process:
-            starts(c, 2)
-            until("more than its TTR", 30, lambda: client.stats_job(short)["age"] >= 4)
+            pids = starts(c, 2)
+            until("more than its TTR", 30, lambda: client.stats_job(short)["age"] >= 5)
             equal(client.stats_job(short)["timeouts"], 0, "timeouts")
             c.tool("delete", short, "--force", c.via_nodes)
-            until("one command", 30, lambda: "no longer" in process.stderr.readline())
+            until("one command", 30, lambda: sum(map(bool, map(runs, pids))) == 2)
             c.kill("p1")
             c.start("p1")
             until("it has the job again", 30, lambda: client.stats_job(long)["reserves"] == 2)
@@ -85,6 +112,19 @@ def it_keeps_its_job_through_restarts(options):
             equal(process.wait(30), 0, "the exit status")
             wait_until_gone(starts(c, 2))
         equal(client.stats()["cmd-delete"], 1, "deleted jobs")
+
+
+def it_stops_a_command_at_its_ttr(options):
+    with cluster(options, "silence") as (c, client):
+        job = client.put(b"x", ttr=4)
+        with working(c, f"trap '' TERM; {WAITS}") as process:
+            pids = starts(c, 1)
+            process.send_signal(signal.SIGSTOP)  # its connection stays open, and no touch is confirmed
+            wait_until_gone(pids)
+            until("a ready job", 30, lambda: count(client, "ready") == 1)
+            process.send_signal(signal.SIGCONT)
+            starts(c, 2)
+            equal(client.stats_job(job)["releases"], 0, "releases")
 
 
 def it_leaves_no_process(options):
@@ -100,29 +140,133 @@ def it_leaves_no_process(options):
         client.kick(1)
         with working(c, WAITS, address=address) as process:
             pids = starts(c, 2)
-            process.kill()
+            for pid in [*children(process.pid), process.pid]:
+                if b"coolbeans" in names(pid):
+                    os.kill(pid, signal.SIGKILL)
             wait_until_gone(pids)
         until("a ready job", 30, lambda: count(client, "ready") == 1)
 
 
-def it_survives_its_surroundings(options):
-    with Cluster(options, "surroundings", nodes=1) as c, c.client() as client:
-        client.use("t")
-        job = client.put(b"x", ttr=2)
-        with working(c, "yes >&2", "--timeout", "3s", "--tries", 1):  # nobody reads its standard error
+def a_failure_ends_its_helpers(options):
+    with cluster(options, "helpers") as (c, client):
+        job = client.put(b"x")
+        # The helper writes only after the command has exited, as tee can.
+        helper = "(while kill -0 $$; do sleep 0.01; done; touch flushed) &"
+        with working(c, f"setsid sleep 600 & echo $! >>started; {helper} exit 1", "--tries", 1):
             until("a buried job", 30, lambda: count(client, "buried") == 1)
-        equal(client.stats_job(job)["timeouts"], 0, "timeouts while the log was full")
+            check(not runs(*starts(c, 1)), "a process has outlived its attempt")
+        check((c.dir / "flushed").exists(), "a helper had no time to flush")
         client.kick(1)
-        with working(c, "sleep 600 & echo $! >>started; exit 1", "--tries", 1):
-            wait_until_gone(starts(c, 1))
+        (c.dir / "program").write_text("trap 'touch clean; exit' TERM; touch ready; while :; do sleep 0.05; done")
+        with working(c, "setsid -w sh program; touch next"):
+            until("the program", 30, (c.dir / "ready").exists)
+            c.tool("delete", job, "--force", c.via_nodes)
+            c.kill("p1")  # it notices the loss when it reconnects
+            c.start("p1")
+            until("a wrapped program's clean-up", 30, (c.dir / "clean").exists)
+        check(not (c.dir / "next").exists(), "the stopped shell went on")
+
+
+def background_work_outlives_a_success(options):
+    with cluster(options, "background") as (c, client):
+        client.put(b"x")
+        with working(c, "(while [ ! -e go ]; do sleep 0.05; done; echo out; echo err >&2) &") as process:
+            until("a deleted job", 30, lambda: client.stats()["cmd-delete"] == 1)
+            process.terminate()
+            equal(process.wait(30), 0, "the exit status")
+            (c.dir / "go").touch()
+            equal(process.communicate(timeout=30), ("out\n", "err\n"), "the later output")
+
+
+def a_log_fails_no_job(options):
+    with cluster(options, "log") as (c, client):
+        for n, log in enumerate(["read", "closed", "blocked"], 1):
+            with working(c, f"head -c {FLOOD_BYTES} /dev/zero", "--tries", 1) as process:
+                if log == "closed":
+                    process.stdout.close()
+                    process.stderr.close()
+                client.put(b"x")
+                if log == "read":
+                    equal(len(process.stdout.read(FLOOD_BYTES)), FLOOD_BYTES, "the output")
+                until(f"a deleted job with a {log} log", 30, lambda: client.stats()["cmd-delete"] == n)
+                process.terminate()
+                equal(process.wait(30), 0, "the exit status")
+
+
+def a_command_that_cannot_start_uses_no_try(options):
+    with cluster(options, "start") as (c, client):
+        keep(c, "t", "max-attempts=1", "dead-letter=failed")
+        job, program = client.put(b"x"), c.dir / "program"
+        program.write_text("#!/bin/sh\r\n")
+        program.chmod(0o755)
+        for missing in program, c.dir / "missing":
+            c.tool("work", "t", "--proxy", c.listen, "--", missing, code=1)
+        equal(client.stats_job(job)["reserves"], 0, "reserves")
+        program.write_text("touch ran")  # without #!
+        with program.open("a"), working(c, program, "--tries", 1) as process:  # ETXTBSY, as during a deployment
+            equal(process.wait(30), 1, "the exit status")
+        with working(c, program, "--tries", 1):
+            until("a run", 30, (c.dir / "ran").exists)
+
+
+def a_job_that_kills_its_worker_is_buried(options):
+    with cluster(options, "poison") as (c, client):
+        keep(c, "unused", "keep=1s")
+        job = client.put(b"x")
+        for n in 1, 2:
+            with working(c, WAITS, "--tries", 1):
+                starts(c, n)
+            with working(c, WAITS, "--tries", 1):
+                until("a buried job", 30, lambda: count(client, "buried") == 1)
+            starts(c, n)
+            until("an error text", 30, lambda: error_of(c, job))
+            client.kick(1)
+
+
+def a_stop_lets_the_job_finish(options):
+    stops = [signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGHUP]
+    defaults = ["env", "--default-signal"]
+    as_process_1 = ["unshare", "--pid", "--fork", "--kill-child"]
+    prefixes = [defaults]
+    if subprocess.run([*as_process_1, "true"], capture_output=True, check=False).returncode == 0:
+        prefixes.append([*as_process_1, *defaults])
+    with cluster(options, "stops") as (c, client):
+        for n, (prefix, number) in enumerate(((prefix, number) for prefix in prefixes for number in stops), 1):
+            client.put(b"x")
+            with working(c, WAITS, prefix=prefix) as process:
+                starts(c, n)
+                os.kill(process.pid if prefix is defaults else children(process.pid)[0], number)
+                (c.dir / "go").touch()
+                equal(process.wait(30), 0, f"the exit status after {number.name}")
+                equal(client.stats()["cmd-delete"], n, "deleted jobs")
+            (c.dir / "go").unlink()
+
+
+def only_a_later_stop_kills(options):
+    with cluster(options, "second") as (c, client):
+        client.put(b"x")
+        with working(c, WAITS, prefix=["nohup"]) as process:
+            pids, began = starts(c, 1), time.monotonic()
+            process.terminate()
+            # Without the rule for repeats, or with a handler for SIGHUP, it would die sooner or of that signal.
+            until("its death", 30, lambda: process.send_signal(signal.SIGHUP) or process.terminate() or process.poll())
+            check(time.monotonic() - began >= 1, "a repeat within a second has killed it")
+            equal(process.returncode, -signal.SIGTERM, "the exit status")
+            wait_until_gone(pids)
+
+
+def a_prompt_fails(options):
+    with cluster(options, "terminal") as (c, client):
+        client.put(b"x")
+        ours, terminal = pty.openpty()
+        with working(c, "read answer </dev/tty", "--tries", 1, stdin=terminal, prefix=["setsid", "--ctty"]):
             until("a buried job", 30, lambda: count(client, "buried") == 1)
-        client.kick(1)
-        (c.dir / "program").write_text("trap 'sleep 0.2; touch clean; exit' TERM; while :; do sleep 0.05; done")
-        with working(c, "sh program; true", "--timeout", "1s", "--tries", 1):
-            until("a buried job", 30, lambda: client.stats_job(job)["buries"] == 3)
-        check((c.dir / "clean").exists(), "a wrapped program had no time to clean up")
+        os.close(ours)
+        os.close(terminal)
 
 
 if __name__ == "__main__":
-    testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_leaves_no_process,
-                  it_survives_its_surroundings])
+    testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_stops_a_command_at_its_ttr,
+                  it_leaves_no_process, a_failure_ends_its_helpers, background_work_outlives_a_success,
+                  a_log_fails_no_job, a_command_that_cannot_start_uses_no_try, a_job_that_kills_its_worker_is_buried,
+                  a_stop_lets_the_job_finish, only_a_later_stop_kills, a_prompt_fails])

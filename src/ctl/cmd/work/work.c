@@ -1,69 +1,45 @@
 /* coolbeans work: runs a command for each job of a tube. */
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
-#include <signal.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "common/base/cb_mem.h"
-#include "common/beanstalk/beanstalk.h"
 #include "ctl/cli/cli.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/work/work_child.h"
+#include "ctl/cmd/work/work_loop.h"
 #include "ctl/cmd/work/work_output.h"
-#include "ctl/cmd/work/work_slot.h"
+#include "ctl/cmd/work/work_signals.h"
 
-/* Each needs five descriptors at most, and a process has 1,024 by default. */
+/* Each needs four descriptors, and a process has 1,024 by default. */
 #define PARALLEL_MAX 128
 
 struct work_options {
     uint64_t parallel, tries, timeout_ns;
 };
 
-static int stop_fd = -1;
-
-/* A second signal ends the process, and the guards then kill the commands. */
-static void on_signal(int number)
+/* Output for a closed descriptor would go to the socket that gets its number. */
+static void fill_standard_fds(void)
 {
-    static volatile sig_atomic_t is_stopping;
-    int saved = errno;
-    if (is_stopping) {
-        (void)signal(number, SIG_DFL);
-        (void)raise(number);
+    int fd;
+    while ((fd = open("/dev/null", O_RDWR)) >= 0 && fd <= STDERR_FILENO) {
     }
-    is_stopping = true;
-    (void)eventfd_write(stop_fd, 1);
-    errno = saved;
+    (void)close(fd);
 }
 
-static void *run_slot(void *work)
-{
-    work_slot_run(work);
-    return NULL;
-}
-
-/* Only this thread takes signals, so that none interrupts a slot's system calls. */
 static int run_slots(struct work *w, uint64_t n)
 {
     pthread_t threads[PARALLEL_MAX];
-    const struct sigaction action = {.sa_handler = on_signal};
-    sigset_t stops;
     uint64_t started = 0;
-    int error = 0;
-    CB_ASSERT(sigemptyset(&stops) == 0 && sigaddset(&stops, SIGTERM) == 0 &&
-              sigaddset(&stops, SIGINT) == 0);
-    CB_ASSERT(pthread_sigmask(SIG_BLOCK, &stops, NULL) == 0);
-    CB_ASSERT(sigaction(SIGTERM, &action, NULL) == 0 && sigaction(SIGINT, &action, NULL) == 0);
-    (void)signal(SIGPIPE, SIG_IGN);
-    error = work_output_start();
+    int error = work_output_start();
     while (error == 0 && started < n &&
-           (error = pthread_create(&threads[started], NULL, run_slot, w)) == 0) {
+           (error = pthread_create(&threads[started], NULL, work_loop_run, w)) == 0) {
         started++;
     }
-    CB_ASSERT(pthread_sigmask(SIG_UNBLOCK, &stops, NULL) == 0);
     if (error != 0) {
-        work_stop(w);
+        work_give_up(w);
     }
     while (started > 0) {
         CB_ASSERT(pthread_join(threads[--started], NULL) == 0);
@@ -92,19 +68,21 @@ static enum cli_exit run(struct cli *cli)
     if (!ctl_text_check_tube(w.tube, &cli->error)) {
         return CLI_USAGE;
     }
-    if (!work_child_can_run(w.argv[0])) { /* a job that it reserved would lose a try */
+    if (!work_child_can_run(w.argv[0])) {
         cb_buf_append_str(&cli->error, "cannot run ");
         ctl_text_preview(&cli->error, cb_span_str(w.argv[0]), 0, SIZE_MAX);
-        cb_buf_append_str(&cli->error, ": it is missing or not executable");
+        cb_buf_append_str(&cli->error,
+                          ": it is missing or not executable, or so is its #! interpreter");
         return CLI_FAILED;
     }
+    fill_standard_fds();
     w.address = find_address(cli);
     if (w.address == NULL) {
         return CLI_FAILED;
     }
     w.ns = cli->ns;
-    w.stop_fd = stop_fd = eventfd(0, EFD_CLOEXEC);
-    int error = stop_fd < 0 ? errno : work_children_init();
+    w.stop_fd = eventfd(0, EFD_CLOEXEC);
+    int error = w.stop_fd < 0 ? errno : work_signals_init(w.stop_fd);
     error = error != 0 ? error : run_slots(&w, o->parallel);
     if (error != 0) {
         cb_buf_printf(&cli->error, "cannot start: %s", strerror(error));
@@ -116,7 +94,7 @@ static const struct cb_option flags[] = {
     {CLI_OPTION(work_options, parallel, "parallel", NUMBER, "N"), .def = "1", .min = 1,
      .max = PARALLEL_MAX, .help = "run up to N jobs at once"},
     {CLI_OPTION(work_options, tries, "tries", NUMBER, "N"), .def = "3", .max = UINT32_MAX,
-     .help = "bury a job that fails in its Nth attempt; 0 leaves that to the tube's policy"},
+     .help = "bury a job at its Nth failure; 0 leaves that to the tube's policy"},
     {CLI_OPTION(work_options, timeout_ns, "timeout", DURATION, "TIME"), .max = INT64_MAX,
      .help = "kill a command after TIME, which is a failure (default: no limit)"},
 };
@@ -130,9 +108,9 @@ const struct cli_command cmd_work = {
     .description =
         "Runs COMMAND for each job, with the body on standard input, and with "
         "COOLBEANS_JOB_ID, COOLBEANS_JOB_TUBE and COOLBEANS_JOB_ATTEMPT in the "
-        "environment. Exit status 0 deletes the job. Otherwise the end of standard error "
+        "environment. Exit status 0 deletes the job. Otherwise the end of its output "
         "becomes its error text, and it is released or buried. A job stays reserved while "
-        "its command runs. SIGTERM lets the running jobs finish, and a second one kills them. "
+        "its command runs. SIGTERM lets the running jobs finish, and a later one kills them. "
         "With --proxy, it waits for that proxy, namespace's listener or beanstalkd to start.",
     .examples = "coolbeans work reports --parallel 4 -- ./make-report\n"
                 "coolbeans work nightly --timeout 2h --tries 1 -- ./clean-up --old",

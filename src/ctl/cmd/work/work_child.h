@@ -1,24 +1,23 @@
-/* One run of the command of `coolbeans work`.
+/* One run of the command of `coolbeans work`: its input, its output and its guard (work_guard.h).
  *
- * The command gets a process group of its own, which also has a guard process. The guard kills the
- * group if this process dies, even by SIGKILL.
- * Owns:     the processes and descriptors, until work_child_finish.
- * Threads:  one per child, after work_children_init.
- * Errors:   an errno. */
+ * Owns:     the guard and the descriptors, until work_child_poll returns true.
+ * Threads:  one for each child. */
 #ifndef CB_CTL_CMD_WORK_WORK_CHILD_H
 #define CB_CTL_CMD_WORK_WORK_CHILD_H
 
 #include <sys/types.h>
 
 #include "common/base/cb_buf.h"
+#include "ctl/cmd/work/work_guard.h"
+
+enum { WORK_CHILD_STDOUT, WORK_CHILD_STDERR, WORK_CHILD_GUARD, WORK_CHILD_FDS };
 
 struct work_child {
-    pid_t pid, guard;
-    int errors_fd; /* its standard error; -1 after the end */
-    int exit_fd;   /* readable once it has exited; -1 on an old kernel */
-    bool has_exited, is_stopped;
-    int status;           /* as waitpid sets it */
-    struct cb_buf errors; /* the end of its standard error */
+    pid_t guard;
+    int fds[WORK_CHILD_FDS];       /* call work_child_poll when one is readable; -1: closed */
+    struct work_deadline deadline; /* the last that the guard was sent */
+    struct cb_buf tails[2];        /* the end of each output; the caller frees them */
+    struct work_report report;
 };
 
 struct work_input {
@@ -28,18 +27,13 @@ struct work_input {
     struct cb_span body;
 };
 
-/* Returns false if the program is missing or not executable. */
+/* Returns false if the program or its interpreter is missing or not executable. */
 bool work_child_can_run(const char *program);
-/* Call once, before any thread starts. */
-CB_MUST_USE int work_children_init(void);
-CB_MUST_USE int work_child_start(struct work_child *c, const struct work_input *in);
-/* Copies its standard error to ours, and notices its exit. It never waits. */
-void work_child_poll(struct work_child *c);
-/* Ends the group: SIGTERM, and after a moment SIGKILL. Returns when the command has exited. */
-void work_child_stop(struct work_child *c);
-/* Kills what a command that has exited has left in its group. */
-void work_child_kill_rest(const struct work_child *c);
-/* For a command that has exited. Processes that it has left in the background go on. */
-void work_child_finish(struct work_child *c);
+/* Returns false if the attempt is over at once, with its `report`. */
+CB_MUST_USE bool
+work_child_start(struct work_child *c, const struct work_input *in, struct work_deadline deadline);
+void work_child_set_deadline(struct work_child *c, struct work_deadline deadline);
+/* Copies its output to ours. Returns true once the attempt is over, with its `report`. */
+CB_MUST_USE bool work_child_poll(struct work_child *c);
 
 #endif

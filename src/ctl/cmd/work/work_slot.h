@@ -1,29 +1,97 @@
-/* One of the parallel workers of `coolbeans work`: a connection that runs one job at a time.
+/* The rules of one parallel worker of `coolbeans work`, as a state machine: a connection that runs
+ * one job at a time (docs/reference/work.md). It has no socket, process or clock; see work_loop.h.
  *
- * Owns:     its connection, its job and its child.
- * Threads:  each slot has its own. They share `struct work`. */
+ * Owns:     nothing.
+ * Threads:  one for each slot. */
 #ifndef CB_CTL_CMD_WORK_WORK_SLOT_H
 #define CB_CTL_CMD_WORK_WORK_SLOT_H
 
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
-struct work {
-    const char *address, *tube;
-    const char *ns; /* NULL: whatever the listener shows */
-    char *const *argv;
-    uint64_t tries;      /* 0: never bury */
-    uint64_t timeout_ns; /* 0: none */
+/* Limits a waiting reserve, so that a slot notices a host that has vanished. */
+#define WORK_RESERVE_S 300
+/* Limits the wait for a reply. A proxy without a leader closes its connections after 24 s. */
+#define WORK_REPLY_S 60
 
-    int stop_fd; /* becomes readable when no further job may start */
-    atomic_bool has_failed;
-    /* Slots that have a job but no connection. Meanwhile the others must not reserve it. */
-    atomic_uint n_reconnecting;
+enum work_action {
+    WORK_WAIT,   /* for an event, or until wake_ns */
+    WORK_CLOSE,  /* the connection */
+    WORK_START,  /* the command; work_slot_on_exit follows */
+    WORK_FINISH, /* with the job; `outcome` and `is_confirmed` describe its end */
+    WORK_EXIT,
+    /* Requests. work_slot_on_reply or work_slot_on_close follows each. */
+    WORK_CONNECT,
+    WORK_RESERVE,
+    WORK_STATS,
+    WORK_TOUCH,
+    WORK_RESERVE_JOB,
+    WORK_DELETE,
+    WORK_RELEASE,
+    WORK_BURY,
+    WORK_HAND_BACK, /* bury and kick: unlike a release or a close, that is no failed attempt */
 };
 
-/* Runs jobs until the stop. `work` is a struct work. */
-void work_slot_run(void *work);
-void work_stop(struct work *w);
+/* The reply to stats-job. */
+struct work_stats {
+    uint64_t pri, ttr_ns, reserves, releases, timeouts, buries, kicks;
+    bool is_reserved, is_buried;
+};
+
+/* WORK_OTHER_JOB: reserve-job returned another body. An update replaces it; a reset reuses ids. */
+enum work_reply { WORK_OK, WORK_NOT_FOUND, WORK_REFUSED, WORK_OTHER_JOB };
+enum work_exit { WORK_SUCCEEDED, WORK_FAILED, WORK_STOPPED, WORK_NOT_STARTED };
+
+/* When a command gets SIGTERM and SIGKILL. */
+struct work_deadline {
+    uint64_t term_ns, kill_ns;
+};
+
+struct work_slot_job {
+    enum { WORK_NO_JOB, WORK_NEW, WORK_PENDING, WORK_RUNNING, WORK_ENDED } phase;
+    enum {
+        WORK_TAKEN, /* reserved, but `stats` is not current yet */
+        WORK_HELD,
+        WORK_DETACHED, /* its connection has closed */
+        WORK_FREE,     /* reserve-job can take it back */
+        WORK_FOREIGN,  /* reserve-job has taken another job with its id */
+        WORK_LOST,
+    } hold;
+    struct work_stats stats;
+    uint64_t touched_ns;          /* its TTR began no earlier */
+    uint64_t timeout_ns, lost_ns; /* when its command must stop for that reason */
+    enum work_action outcome;     /* the request that ends it; WORK_WAIT: none yet */
+    bool is_confirmed;
+};
+
+/* Set the first two fields, and zero the others. */
+struct work_slot {
+    uint64_t tries;      /* 0: never bury */
+    uint64_t timeout_ns; /* 0: none */
+    bool is_stopping;    /* set by the caller: start no further job */
+    bool must_yield;     /* set by the caller: another slot is taking its job back */
+
+    bool is_connected;
+    enum work_action request; /* in flight; WORK_WAIT: none */
+    uint64_t sent_ns, retry_ns, wake_ns;
+    struct work_slot_job job;
+};
+
+/* Returns the next action. Call it after each event, until it returns WORK_WAIT. */
+enum work_action work_slot_next(struct work_slot *s, uint64_t now_ns);
+/* Returns the deadline of the running command. It must hold even if the caller stalls. */
+struct work_deadline work_slot_deadline(const struct work_slot *s);
+/* Returns true while the slot has a job that it wants to take back. */
+bool work_slot_is_detached(const struct work_slot *s);
+
+/* Reads `stats` only for a successful WORK_STATS. */
+void work_slot_on_reply(struct work_slot *s,
+                        enum work_reply reply,
+                        const struct work_stats *stats,
+                        uint64_t now_ns);
+void work_slot_on_close(struct work_slot *s, uint64_t now_ns);
+/* Reports that all processes of the attempt have exited. `term_ns` is that of the deadline which
+ * stopped it. Returns true if the attempt is a failure of the job. */
+bool work_slot_on_exit(struct work_slot *s, enum work_exit how, uint64_t term_ns);
 
 #endif

@@ -1,0 +1,28 @@
+/* Connects a slot (work_slot.h) to its server, its command and the clock.
+ *
+ * Owns:     the connection, the job's body and the child.
+ * Threads:  each slot has its own. They share `struct work`. */
+#ifndef CB_CTL_CMD_WORK_WORK_LOOP_H
+#define CB_CTL_CMD_WORK_WORK_LOOP_H
+
+#include <stdatomic.h>
+#include <stdint.h>
+
+struct work {
+    const char *address, *tube;
+    const char *ns; /* NULL: whatever the listener shows */
+    char *const *argv;
+    uint64_t tries, timeout_ns;
+
+    int stop_fd; /* becomes readable when no further job may start */
+    atomic_bool has_failed;
+    /* Slots that have a job but no connection. Meanwhile the others must not reserve it. */
+    atomic_int n_detached;
+};
+
+/* Runs jobs until the stop, and returns NULL. `work` is a struct work. */
+void *work_loop_run(void *work);
+/* Stops all slots, and makes `work` exit with a failure. */
+void work_give_up(struct work *w);
+
+#endif
