@@ -4,6 +4,8 @@ set_tests_properties(package_quick PROPERTIES LABELS long TIMEOUT 900 RESOURCE_L
 add_test(NAME package_tarball_quick
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tarball_quick.sh ${CMAKE_BINARY_DIR}/package ${CMAKE_BINARY_DIR})
 set_tests_properties(package_tarball_quick PROPERTIES LABELS e2e TIMEOUT 300 RESOURCE_LOCK cmake_install SKIP_RETURN_CODE 77)
+add_test(NAME package_cron COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cron.sh ${CMAKE_BINARY_DIR}/package ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+set_tests_properties(package_cron PROPERTIES LABELS long TIMEOUT 900 RESOURCE_LOCK cluster SKIP_RETURN_CODE 77)
 foreach(name IN ITEMS install operate going_over disaster tarball tarball_install)
   add_test(NAME package_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh ${CMAKE_BINARY_DIR}/package)
   set_tests_properties(package_${name} PROPERTIES LABELS long TIMEOUT 3600 RESOURCE_LOCK cluster SKIP_RETURN_CODE 77)

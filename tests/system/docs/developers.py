@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The commands of the guides for applications, and of the reference behind them, work as written."""
-# runs: docs/applications/workers.md
+# runs: docs/applications/workers.md#put-a-job-and-run-it:1,2 #run-a-command-for-each-job
 # runs: docs/applications/retries.md
 # runs: docs/applications/failover.md
 # runs: docs/applications/duplicates.md
@@ -109,8 +109,8 @@ def history(options):
         r.follow("history.md#find-a-finished-job")
         r.follow("history.md#see-why-a-job-failed", replace={r"\Z": " | sed 's/, on .*/, on web1/'"})
         check_excerpt("history.md#send-an-error-text", 1, "jobs.php", indent=8)
-        r.follow("workers.md#run-a-command-for-each-job",
-                 replace={"--cron '.*?'": "--every 1s", r"\./make-report": "echo ran"})
+        r.put("reports", b"daily")
+        r.follow("workers.md#run-a-command-for-each-job", replace={r"\./make-report": "echo ran"})
 
 
 def without_systemd(options):
