@@ -255,6 +255,17 @@ def only_a_later_stop_kills(options):
             wait_until_gone(pids)
 
 
+def a_command_can_signal(options):
+    with cluster(options, "signals") as (c, client):
+        for body in (b"kill 0", b"exec setsid false", b"sleep 600 & echo $! >>started; kill -9 $PPID; wait",
+                     b"kill $PPID"):  # only the last one stops `work`
+            client.put(body)
+        with working(c, 'eval "$(cat)"', "--tries", 1) as process:
+            equal(process.wait(30), 0, "the exit status")
+        equal((count(client, "buried"), client.stats()["cmd-delete"]), (3, 1), "failed and finished jobs")
+        wait_until_gone(starts(c, 1))
+
+
 def a_prompt_fails(options):
     with cluster(options, "terminal") as (c, client):
         client.put(b"x")
@@ -269,4 +280,4 @@ if __name__ == "__main__":
     testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_stops_a_command_at_its_ttr,
                   it_leaves_no_process, a_failure_ends_its_helpers, background_work_outlives_a_success,
                   a_log_fails_no_job, a_command_that_cannot_start_uses_no_try, a_job_that_kills_its_worker_is_buried,
-                  a_stop_lets_the_job_finish, only_a_later_stop_kills, a_prompt_fails])
+                  a_stop_lets_the_job_finish, only_a_later_stop_kills, a_command_can_signal, a_prompt_fails])

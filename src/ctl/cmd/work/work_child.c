@@ -130,8 +130,12 @@ bool work_child_start(struct work_child *c,
     int sockets[2] = {-1, -1};
     make_environment(&environment, in);
     pthread_mutex_lock(&lock);
-    struct work_guard g = {in->argv, environment.all, open_body(in->body), {{-1, -1}, {-1, -1}},
-                           -1,       deadline};
+    struct work_guard g = {.argv = in->argv,
+                           .environment = environment.all,
+                           .parent = getpid(),
+                           .body_fd = open_body(in->body),
+                           .pipes = {{-1, -1}, {-1, -1}},
+                           .deadline = deadline};
     bool is_open = g.body_fd >= 0 && open_pipe(g.pipes[0]) && open_pipe(g.pipes[1]) &&
                    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) == 0;
     g.socket = sockets[1];
@@ -185,14 +189,17 @@ bool work_child_poll(struct work_child *c)
 {
     /* ECONNRESET only means that the guard has left a deadline unread. Its report follows. */
     ssize_t n = recv(c->fds[WORK_CHILD_GUARD], &c->report, sizeof(c->report), MSG_DONTWAIT);
-    copy_output(c, WORK_CHILD_STDOUT, n < 0 ? 1 : LAST_READS);
-    copy_output(c, WORK_CHILD_STDERR, n < 0 ? 1 : LAST_READS);
-    if (n == 0) { /* the guard was killed; it is not reaped yet, so the group is still its own */
-        (void)kill(-c->guard, SIGKILL);
-        c->report = (struct work_report){.how = WORK_FAILED, .status = W_EXITCODE(0, SIGKILL)};
+    if (n == 0) { /* the guard was killed */
+        if (c->report.group > 0) {
+            (void)kill(-c->report.group, SIGKILL);
+        }
+        c->report = (struct work_report){
+            .is_final = true, .how = WORK_FAILED, .status = W_EXITCODE(0, SIGKILL)};
     }
-    if (n >= 0) {
+    copy_output(c, WORK_CHILD_STDOUT, c->report.is_final ? LAST_READS : 1);
+    copy_output(c, WORK_CHILD_STDERR, c->report.is_final ? LAST_READS : 1);
+    if (c->report.is_final) {
         finish(c);
     }
-    return n >= 0;
+    return c->report.is_final;
 }

@@ -5,8 +5,6 @@
 #ifndef CB_CTL_CMD_WORK_WORK_CHILD_H
 #define CB_CTL_CMD_WORK_WORK_CHILD_H
 
-#include <sys/types.h>
-
 #include "common/base/cb_buf.h"
 #include "ctl/cmd/work/work_guard.h"
 

@@ -32,6 +32,7 @@
 
 struct attempt {
     pid_t pid;
+    int signals_fd;
     bool has_exited, is_stopping;
     struct work_deadline limit; /* a later deadline of the slot cannot postpone this one */
     struct work_report report;
@@ -75,9 +76,9 @@ static void add_children(struct tree *t, pid_t parent)
     (void)close(tasks);
 }
 
-/* Signals a parent before its children, or a shell would go on to its next command. The guard
- * survives a SIGTERM to its own process group. Returns false if /proc lists no descendant. */
-static bool signal_descendants(int number)
+/* Signals a parent before its children, and the command's process group at once, or a shell would
+ * go on to its next command. Without /proc, that group is all that it can reach. */
+static void signal_descendants(pid_t group, int number)
 {
     struct tree t = {.n = 0};
     char self[24] = "";
@@ -88,26 +89,28 @@ static bool signal_descendants(int number)
     for (size_t i = 0; i < t.n; i++) {
         add_children(&t, t.pids[i]);
     }
-    if (number == SIGTERM) {
-        (void)kill(0, SIGTERM);
-    }
+    bool has_signaled_group = false;
     for (size_t i = 0; i < t.n; i++) {
-        if (number == SIGKILL || getpgid(t.pids[i]) != getpid()) {
+        if (getpgid(t.pids[i]) != group) {
             (void)kill(t.pids[i], number);
+        } else if (!has_signaled_group) {
+            has_signaled_group = kill(-group, number) == 0;
         }
     }
-    return t.n > 0;
+    if (t.n == 0) {
+        (void)kill(-group, number);
+    }
 }
 
 static _Noreturn void fail_to_start(const struct work_guard *g)
 {
-    const struct work_report report = {.how = WORK_NOT_STARTED, .status = errno};
+    const struct work_report report = {.how = WORK_NOT_STARTED, .status = errno, .is_final = true};
     (void)send(g->socket, &report, sizeof(report), MSG_NOSIGNAL);
     _exit(1);
 }
 
 /* Like a shell, execvpe runs a script without #! by sh. */
-static _Noreturn void run_command(const struct work_guard *g)
+static _Noreturn void run_command(const struct work_guard *g, pid_t group)
 {
     sigset_t none;
     for (int number = 1; number < NSIG; number++) {
@@ -115,9 +118,10 @@ static _Noreturn void run_command(const struct work_guard *g)
             (void)signal(number, SIG_IGN);
         }
     }
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && dup2(g->body_fd, STDIN_FILENO) >= 0 &&
-        dup2(g->pipes[0][1], STDOUT_FILENO) >= 0 && dup2(g->pipes[1][1], STDERR_FILENO) >= 0 &&
-        sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0) {
+    if (setpgid(0, group) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
+        dup2(g->body_fd, STDIN_FILENO) >= 0 && dup2(g->pipes[0][1], STDOUT_FILENO) >= 0 &&
+        dup2(g->pipes[1][1], STDERR_FILENO) >= 0 && sigemptyset(&none) == 0 &&
+        sigprocmask(SIG_SETMASK, &none, NULL) == 0) {
         (void)execvpe(g->argv[0], g->argv, g->environment);
     }
     fail_to_start(g);
@@ -125,23 +129,32 @@ static _Noreturn void run_command(const struct work_guard *g)
 
 /* A second fork would nearly double the cost of a short job, and posix_spawn cannot tie the command
  * to the guard's life. vfork is safe here: there is one thread, and all signals are blocked. */
-static pid_t start_command(const struct work_guard *g)
+static bool start_command(const struct work_guard *g, struct attempt *a)
 {
     /* NOLINTBEGIN(*vfork,*Vfork) */
+    pid_t leader = vfork(); /* as its group's leader, `setsid PROGRAM` would exit at once */
+    if (leader == 0) {
+        _exit(setpgid(0, 0));
+    }
+    a->report.group = leader;
+    if (leader < 0 || send(g->socket, &a->report, sizeof(a->report), MSG_NOSIGNAL) < 0) {
+        return false;
+    }
     pid_t pid = vfork();
     if (pid == 0) {
-        run_command(g);
+        run_command(g, a->report.group);
     }
     /* NOLINTEND(*vfork,*Vfork) */
-    return pid;
+    a->pid = pid;
+    return pid > 0;
 }
 
 /* A connection or another guard's socket would otherwise outlive `work`. */
-static void close_others(const struct work_guard *g, int exits_fd)
+static void close_others(const struct work_guard *g, int signals_fd)
 {
     long end = sysconf(_SC_OPEN_MAX);
     for (int fd = STDERR_FILENO + 1, n_kept = 0; fd < end; fd++) {
-        if (fd == g->socket || fd == exits_fd || fd == g->pipes[0][0] || fd == g->pipes[1][0]) {
+        if (fd == g->socket || fd == signals_fd || fd == g->pipes[0][0] || fd == g->pipes[1][0]) {
             n_kept++;
         } else if (n_kept == 4 && close_range((unsigned)fd, ~0U, 0) == 0) {
             return;
@@ -156,6 +169,17 @@ static struct work_deadline earlier(struct work_deadline a, struct work_deadline
     return (struct work_deadline){cb_min(a.term_ns, b.term_ns), cb_min(a.kill_ns, b.kill_ns)};
 }
 
+/* A command can stop `work` by `kill $PPID`. */
+static void forward_signals(const struct work_guard *g, const struct attempt *a)
+{
+    struct signalfd_siginfo info;
+    while (read(a->signals_fd, &info, sizeof(info)) > 0) {
+        if (info.ssi_code == SI_USER && getppid() == g->parent) {
+            (void)kill(g->parent, (int)info.ssi_signo);
+        }
+    }
+}
+
 /* Returns true if a descendant is left. */
 static bool reap(struct attempt *a, uint64_t now_ns)
 {
@@ -164,7 +188,8 @@ static bool reap(struct attempt *a, uint64_t now_ns)
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
         a->has_exited = a->has_exited || pid == a->pid;
         if (pid == a->pid && !a->is_stopping) {
-            a->report = (struct work_report){status == 0 ? WORK_SUCCEEDED : WORK_FAILED, status, 0};
+            a->report.how = status == 0 ? WORK_SUCCEEDED : WORK_FAILED;
+            a->report.status = status;
             a->limit =
                 earlier(a->limit, (struct work_deadline){now_ns + FLUSH_NS, now_ns + 2 * FLUSH_NS});
         }
@@ -172,20 +197,19 @@ static bool reap(struct attempt *a, uint64_t now_ns)
     return pid == 0;
 }
 
-static void wait_for_event(struct work_guard *g, struct attempt *a, int exits_fd, uint64_t wait_ns)
+static void wait_for_event(struct work_guard *g, struct attempt *a, uint64_t wait_ns)
 {
-    struct signalfd_siginfo info;
     struct pollfd fds[] = {{.fd = a->limit.kill_ns != 0 ? g->socket : -1, .events = POLLIN},
-                           {.fd = exits_fd, .events = POLLIN}};
+                           {.fd = a->signals_fd, .events = POLLIN}};
     (void)poll(fds, 2, (int)cb_min(wait_ns / CB_NS_PER_MS + 1, POLL_MAX_MS));
-    (void)!read(exits_fd, &info, sizeof(info));
+    forward_signals(g, a);
     if (fds[0].revents != 0 && recv(g->socket, &g->deadline, sizeof(g->deadline), 0) <= 0) {
         a->limit = (struct work_deadline){0, 0}; /* `work` has died, and its job is ready again */
     }
 }
 
 /* Returns when the command has succeeded, or when no descendant is left. */
-static void supervise(struct work_guard *g, struct attempt *a, int exits_fd)
+static void supervise(struct work_guard *g, struct attempt *a)
 {
     for (uint64_t give_up_ns = UINT64_MAX;;) {
         uint64_t now_ns = cb_clock_boottime_ns(cb_clock_system());
@@ -198,16 +222,14 @@ static void supervise(struct work_guard *g, struct attempt *a, int exits_fd)
             a->is_stopping = true;
             a->limit = d;
             a->report.term_ns = d.term_ns;
-            (void)signal_descendants(SIGTERM);
+            signal_descendants(a->report.group, SIGTERM);
         }
         if (now_ns >= d.kill_ns) {
             give_up_ns = cb_min(give_up_ns, now_ns + KILLING_NS);
-            if (!signal_descendants(SIGKILL)) {
-                return;
-            }
+            signal_descendants(a->report.group, SIGKILL);
         }
         uint64_t next_ns = a->is_stopping ? d.kill_ns : d.term_ns;
-        wait_for_event(g, a, exits_fd, now_ns < next_ns ? next_ns - now_ns : KILL_AGAIN_NS);
+        wait_for_event(g, a, now_ns < next_ns ? next_ns - now_ns : KILL_AGAIN_NS);
     }
 }
 
@@ -242,18 +264,18 @@ void work_guard_run(struct work_guard *g)
     (void)sigprocmask(SIG_BLOCK, &all, NULL);
     (void)prctl(PR_SET_NAME, NAME);
     (void)strncpy(program_invocation_name, NAME, strlen(program_invocation_name));
-    int exits_fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
-    if (exits_fd < 0 || setsid() < 0 || prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ||
-        (a.pid = start_command(g)) < 0) {
+    a.signals_fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (a.signals_fd < 0 || setsid() < 0 || prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ||
+        !start_command(g, &a)) {
         fail_to_start(g);
     }
-    close_others(g, exits_fd);
-    supervise(g, &a, exits_fd);
+    close_others(g, a.signals_fd);
+    supervise(g, &a);
+    forward_signals(g, &a);
+    a.report.is_final = true;
     (void)send(g->socket, &a.report, sizeof(a.report), MSG_NOSIGNAL);
     if (a.report.how == WORK_SUCCEEDED) {
         relay_background_output(g);
-    } else {
-        (void)kill(0, SIGKILL); /* without /proc, the process group is all that it can reach */
     }
     _exit(0);
 }
