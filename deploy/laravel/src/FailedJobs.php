@@ -7,12 +7,15 @@ namespace Coolbeans\Laravel;
 use DateTimeInterface;
 use Illuminate\Contracts\Cache\LockProvider;
 use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Database\Query\Builder;
 use Illuminate\Queue\Failed\DatabaseFailedJobProvider;
+use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use Illuminate\Queue\Failed\FailedJobProviderInterface;
 use Illuminate\Queue\Failed\PrunableFailedJobProvider;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Facades\Date;
 use LogicException;
+use RuntimeException;
 
 /**
  * Wraps the application's `failed_jobs`, and keeps each row in step with its buried job.
@@ -25,6 +28,8 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
     /** The field that a row's payload has in addition to the job's body. */
     private const MARK = 'coolbeans';
     private const LOCK_SECONDS = 120;
+    /** Limits the rows in memory. A payload can have 4 MiB, and PHP has 128 MB by default. */
+    private const CHUNK_ROWS = 20;
 
     private ?string $justRetried = null;
 
@@ -83,7 +88,7 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
 
     public function flush(mixed $hours = null): void
     {
-        $this->deleteBuriedBefore($hours ? Date::now()->subHours((int) $hours)->getTimestamp() + 1 : PHP_INT_MAX);
+        $this->deleteBuriedBefore($hours ? Date::now()->subHours((int) $hours)->addSecond() : null);
         $this->rows->flush($hours);
     }
 
@@ -92,7 +97,7 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
         if (!$this->rows instanceof PrunableFailedJobProvider) {
             throw new LogicException(get_class($this->rows) . ' does not support pruning.');
         }
-        $this->deleteBuriedBefore($before->getTimestamp());
+        $this->deleteBuriedBefore($before);
 
         return $this->rows->prune($before);
     }
@@ -103,24 +108,30 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
         return $this->rows->$method(...$arguments);
     }
 
-    /** Runs a row's job again, and removes the row. Returns false if the row belongs to another driver. */
-    public function retry(object $row): bool
+    /**
+     * Runs a row's job again, and removes the row. Returns false if the row belongs to another driver.
+     *
+     * @param (callable(string): void)|null $warn gets a message if a new job has replaced the buried one
+     */
+    public function retry(object $row, ?callable $warn = null): bool
     {
-        $queue = $this->queueOf($row);
-        if ($queue === null) {
+        if ($this->queueOf($row) === null) {
             return false;
         }
-        $state = self::stateOf($row, $queue->client);
-        if ($state === null) {
-            $this->putAgain($row, $queue);
-        } else {
-            if ($state === 'buried') {
-                $queue->client->request('kick-job ' . self::idOf($row))->expect('KICKED', 'NOT_FOUND');
+        $retry = function () use ($row, $warn): void {
+            // Another retry may have finished since the row was read, and the job can fail again at any time.
+            if ($current = $this->reread($row)) {
+                $this->runAgain($current, $warn);
+                if ($this->reread($row)) {
+                    $this->rows->forget($row->id);
+                }
             }
-            if ($this->isCurrent($row)) {
-                $this->rows->forget($row->id);
-            }
-        }
+        };
+        $store = $this->app['cache.store']->getStore();
+        $store instanceof LockProvider
+            ? $store->lock('coolbeans-retry:' . self::uuidOf($row->payload), self::LOCK_SECONDS)
+                ->block(self::LOCK_SECONDS, $retry)
+            : $retry();
         $this->justRetried = (string) $row->id;
 
         return true;
@@ -137,42 +148,76 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
             return;
         }
         // The driver `database` numbers its rows, and has the UUID only in the payload.
-        $config = $this->app['config']['queue.failed'];
-        $this->app['db']->connection($config['database'])->table($config['table'])
-            ->where('payload', 'like', '{"uuid":"' . addcslashes($uuid, '%_\\') . '"%')->delete();
+        $this->table()->where('payload', 'like', '{"uuid":"' . addcslashes($uuid, '%_\\') . '"%')->delete();
     }
 
-    private function putAgain(object $row, Queue $queue): void
+    /** Returns only once a job with the row's payload and queue is waiting or running. */
+    private function runAgain(object $row, ?callable $warn): void
     {
-        $payload = json_decode($row->payload);
-        unset($payload->{self::MARK});
-        $payload->{Job::AFRESH} = true;
-        // The job may be gone because another retry has just run it. Its worker has then removed the row.
-        $put = function () use ($row, $queue, $payload): void {
-            if ($this->isCurrent($row)) {
-                $queue->pushRaw(json_encode($payload, JSON_UNESCAPED_UNICODE | JSON_THROW_ON_ERROR), $row->queue);
-                if ($this->isCurrent($row)) {
-                    $this->rows->forget($row->id);
-                }
-            }
-        };
-        $store = $this->app['cache.store']->getStore();
-        $store instanceof LockProvider
-            ? $store->lock("coolbeans-retry:{$payload->uuid}", self::LOCK_SECONDS)->block(self::LOCK_SECONDS, $put)
-            : $put();
+        $queue = $this->queueOf($row);
+        $id = self::idOf($row);
+        $job = self::jobOf($row, $queue->client);
+        if ($job === null) {
+            self::put($row, $queue);
+
+            return;
+        }
+        $differs = $job['tube'] !== $queue->getQueue($row->queue)
+            || self::encode(self::unmarked($job['body'])) !== self::encode(self::unmarked($row->payload));
+        if (!$differs && $job['state'] !== 'buried') {
+            return;
+        }
+        if (!$differs && (int) $job['ttr'] >= $queue->ttr()) {
+            $queue->client->request("kick-job {$id}")->expect('KICKED', 'NOT_FOUND');
+
+            return;
+        }
+        if ($job['state'] !== 'buried' || !self::deleteIfBuried($id, $queue->client)) {
+            throw new RuntimeException(
+                "Cannot replace job {$id} with the failed job {$row->id}, because it is no longer buried. "
+                . "Run 'coolbeans show {$id}'."
+            );
+        }
+        $newId = self::put($row, $queue);
+        if ($warn !== null) {
+            $loss = isset(json_decode($job['body'])->group) ? ', and has lost its place in its group' : '';
+            $warn("Job {$id} is now job {$newId}{$loss}: its payload, its queue or retry_after has changed.");
+        }
     }
 
-    /** Returns false if the row is gone, or now stands for a later failure. */
-    private function isCurrent(object $row): bool
+    /** Puts the row's payload, and returns the new job's id. */
+    private static function put(object $row, Queue $queue): int
     {
-        return ($this->find($row->id)->payload ?? null) === $row->payload;
+        $payload = self::unmarked($row->payload);
+        // With the old id, the body differs from that of each earlier retry, so dedup-window does not drop it.
+        $payload->{Job::AFRESH} = self::idOf($row);
+
+        return $queue->pushRaw(self::encode($payload), $row->queue);
     }
 
-    private function deleteBuriedBefore(int $time): void
+    /** Returns null if the row is gone, or now stands for a later failure. */
+    private function reread(object $row): ?object
     {
+        $current = $this->find($row->id);
+
+        return $current !== null && self::markOf($current) == self::markOf($row) ? $current : null;
+    }
+
+    /** Deletes the buried jobs of the rows that are older than the time, or of all rows. */
+    private function deleteBuriedBefore(?DateTimeInterface $time): void
+    {
+        if ($this->rows instanceof DatabaseFailedJobProvider || $this->rows instanceof DatabaseUuidFailedJobProvider) {
+            $connections = array_filter(array_keys($this->app['config']['queue.connections']), [$this, 'isOurs']);
+            $this->table()->select('id', 'connection', 'payload')->whereIn('connection', $connections)
+                ->when($time, fn (Builder $query): Builder => $query->where('failed_at', '<', $time))
+                ->eachById(fn (object $row) => $this->deleteBuried($row), self::CHUNK_ROWS);
+
+            return;
+        }
+        // Other providers cannot select rows by their time.
         foreach ($this->ids() as $id) {
             $row = $this->find($id);
-            if ($row !== null && Date::parse($row->failed_at)->getTimestamp() < $time) {
+            if ($row !== null && ($time === null || Date::parse($row->failed_at)->timestamp < $time->getTimestamp())) {
                 $this->deleteBuried($row);
             }
         }
@@ -181,35 +226,81 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
     private function deleteBuried(?object $row): void
     {
         $client = $row === null ? null : $this->queueOf($row)?->client;
-        if ($client !== null && self::stateOf($row, $client) === 'buried') {
-            $reply = $client->request('delete-if ' . self::idOf($row) . ' buried');
-            if ($reply->word === 'UNKNOWN_COMMAND') { // in a namespace, or on beanstalkd
-                $reply = $client->request('delete ' . self::idOf($row));
-            }
-            $reply->expect('DELETED', 'NOT_FOUND');
+        if ($client !== null && (self::jobOf($row, $client)['state'] ?? null) === 'buried') {
+            self::deleteIfBuried(self::idOf($row), $client);
         }
+    }
+
+    /** Deletes a job that was buried a moment ago. Returns false if another client has taken or deleted it since. */
+    private static function deleteIfBuried(int $id, Client $client): bool
+    {
+        $reply = $client->request("delete-if {$id} buried");
+        if ($reply->word === 'UNKNOWN_COMMAND') { // in a namespace, or on beanstalkd
+            $reply = $client->request("delete {$id}");
+        }
+
+        return $reply->expect('DELETED', 'NOT_FOUND')->word === 'DELETED';
+    }
+
+    /** Returns a query of a database provider's table. Its method is protected in older versions of Laravel. */
+    private function table(): Builder
+    {
+        return (fn (): Builder => $this->getTable())->call($this->rows);
+    }
+
+    private function isOurs(string $connection): bool
+    {
+        return $this->app['config']["queue.connections.{$connection}.driver"] === 'coolbeans';
     }
 
     private function queueOf(object $row): ?Queue
     {
-        $driver = $this->app['config']["queue.connections.{$row->connection}.driver"];
-        $queue = $driver === 'coolbeans' && self::idOf($row) ? $this->app['queue']->connection($row->connection) : null;
+        $isMarked = $this->isOurs((string) $row->connection) && self::idOf($row) !== 0;
+        $queue = $isMarked ? $this->app['queue']->connection($row->connection) : null;
 
         return $queue instanceof Queue ? $queue : null;
     }
 
     private static function idOf(object $row): int
     {
-        return (int) (json_decode($row->payload)->{self::MARK}->id ?? 0);
+        return (int) (self::markOf($row)->id ?? 0);
     }
 
-    /** Returns null if the job is gone, also if a cluster that was reset has given its id to another job. */
-    private static function stateOf(object $row, Client $client): ?string
+    private static function markOf(object $row): mixed
     {
-        $found = $client->request('peek ' . self::idOf($row))->expect('FOUND', 'NOT_FOUND');
+        return json_decode($row->payload)->{self::MARK} ?? null;
+    }
 
-        return (json_decode($found->body)->uuid ?? null) === json_decode($row->payload)->uuid
-            ? $client->stats('job', self::idOf($row))['state'] ?? null
-            : null;
+    private static function uuidOf(string $payload): mixed
+    {
+        return json_decode($payload)->uuid ?? null;
+    }
+
+    private static function unmarked(string $payload): object
+    {
+        $fields = json_decode($payload);
+        unset($fields->{self::MARK});
+
+        return $fields;
+    }
+
+    private static function encode(object $payload): string
+    {
+        return json_encode($payload, JSON_UNESCAPED_UNICODE | JSON_THROW_ON_ERROR);
+    }
+
+    /**
+     * Returns the statistics of the row's job, and its `body`. Returns null if the job is gone, also if a cluster that
+     * was reset has given its id to another job.
+     *
+     * @return array<string, string>|null
+     */
+    private static function jobOf(object $row, Client $client): ?array
+    {
+        $body = $client->request('peek ' . self::idOf($row))->expect('FOUND', 'NOT_FOUND')->body;
+        $isSame = is_string(self::uuidOf($body)) && self::uuidOf($body) === self::uuidOf($row->payload);
+        $stats = $isSame ? $client->stats('job', self::idOf($row)) : null;
+
+        return $stats === null ? null : $stats + ['body' => $body];
     }
 }

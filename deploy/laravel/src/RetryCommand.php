@@ -6,13 +6,13 @@ namespace Coolbeans\Laravel;
 
 use Illuminate\Queue\Console\RetryCommand as LaravelRetryCommand;
 
-/** `queue:retry`, which kicks a buried job instead of putting a copy. */
+/** `queue:retry`, which kicks or replaces a buried job instead of putting a copy beside it. */
 final class RetryCommand extends LaravelRetryCommand
 {
     protected function retryJob(mixed $job): void
     {
         $failer = $this->laravel['queue.failer'];
-        if (!$failer instanceof FailedJobs || !$failer->retry($job)) {
+        if (!$failer instanceof FailedJobs || !$failer->retry($job, fn (string $text) => $this->warn($text))) {
             parent::retryJob($job);
         }
     }

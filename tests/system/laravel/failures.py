@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """With the Laravel package, a job that fails for good is buried, and a retry from either side runs it once."""
 
+import socket
+
 from cbtest import testing
-from cbtest.laravel import WORK, application
+from cbtest.laravel import PATIENCE_S, WORK, application
 from cbtest.ports import free_address
 from cbtest.testing import check, equal
 
@@ -91,6 +93,88 @@ def rows_follow_their_jobs(options):
             equal(app.state(running), "reserved", "the running job")
 
 
+def edit(app, old, new):
+    app.query(f"update failed_jobs set payload = replace(payload, '{old}', '{new}')")
+
+
+def a_retry_honors_the_row(options):
+    with application(options) as app:
+        app.tool("policy", "set", "jobs", "dedup-window=1h")
+        jobs = app.fail("same", "typo", "moved")
+        edit(app, "typo", "good")
+        edit(app, '{"uuid":', '{ "uuid": ')  # as a JSON column does
+        app.query("update failed_jobs set queue = 'other' where id = 3")
+        app.connection["retry_after"] = 30
+        check("group" not in app.artisan("queue:retry", "all"), "a job without a group has lost its place")
+        equal([app.state(job) for job in jobs], ["ready", "gone", "gone"], "the failed jobs")
+        equal((app.rows(), app.work(), app.work("--queue=other")), ([], ["run same", "run good"], ["run moved"]),
+              "the rows, and the runs of each queue")
+
+        app.break_jobs("slow")
+        [job] = app.push("new Task('slow', messageGroup: 1)")
+        for ttr in 60, 120:  # the second replacement has the payload of the first
+            equal(app.work(), ["run slow", "failed slow"], "the runs")
+            app.connection["retry_after"] = ttr
+            check("group" in app.artisan("queue:retry", "all"), "the loss of the job's place is not reported")
+            equal(app.state(job), "gone", "the replaced job")
+            job = app.client.stats()["total-jobs"]
+            equal(app.client.stats_job(job)["ttr"], ttr, "the new TTR")
+
+
+def a_failed_replacement_keeps_the_row(options):
+    with application(options) as app:
+        [job] = app.fail("typo")
+        edit(app, "typo", "good")
+        app.client.kick_job(job)
+        app.artisan("queue:retry", "all", fails=True)
+        equal((app.state(job), len(app.rows())), ("ready", 1), "a job that is no longer buried, and its rows")
+        app.client.bury(app.client.reserve_job(job)[0])
+        app.query("""update failed_jobs set payload = json_set(payload, '$.padding', hex(zeroblob(40000)))""")
+        app.artisan("queue:retry", "all", fails=True)
+        equal((app.work(), len(app.rows())), ([], 1), "the runs and rows after a refused put")
+        app.query("update failed_jobs set payload = json_remove(payload, '$.padding')")
+        app.artisan("queue:retry", "all")
+        equal((app.rows(), app.work()), ([], ["run good"]), "the rows and runs after the next retry")
+
+
+def a_kick_overtakes_a_replacement(options):
+    with application(options) as app, socket.create_server(("127.0.0.1", 0)) as server:
+        [job] = app.fail("typo")
+        edit(app, "typo", "good")
+        body, stats = app.client.peek(job)[1], b"tube: jobs\nstate: buried\nttr: 90\n"
+        server.settimeout(PATIENCE_S)
+        app.connect(f"127.0.0.1:{server.getsockname()[1]}")
+        app.start("retry", "queue:retry", "all")
+        with server.accept()[0] as peer, peer.makefile("rb") as commands:
+            peer.settimeout(PATIENCE_S)
+            peer.sendall(b"FOUND %d %d\r\n%s\r\nOK %d\r\n%s\r\nNOT_FOUND\r\n" % (job, len(body), body, len(stats), stats))
+            equal([line.split()[0] for line in commands], [b"peek", b"stats-job", b"delete-if"], "the commands")
+        app.wait("retry", fails=True)
+        equal(len(app.rows()), 1, "the rows")
+
+
+def pruning_reads_old_rows_in_chunks(options):
+    code = """$selects = 0;
+              DB::listen(function ($query) use (&$selects) { $selects += str_starts_with($query->sql, 'select'); });
+              $before = memory_get_peak_usage();
+              app('queue.failer')->prune(now()->subDay());
+              echo $selects, ' ', (memory_get_peak_usage() - $before) >> 20"""
+    with application(options) as app:
+        for failer in "database-uuids", "database":
+            app.env["FAILER"] = failer
+            app.query("delete from failed_jobs")
+            # 20 MB of old rows, and many that are recent or belong to another driver.
+            app.query("""insert into failed_jobs (connection, payload, failed_at)
+                         with recursive n(i) as (select 1 union all select i + 1 from n where i < 2200)
+                         select iif(i > 1200, 'redis', 'main'), hex(zeroblob(iif(i > 200, 1, 50000))),
+                                iif(i between 201 and 1200, '2999-01-01', '2000-01-01') from n""")
+            old, recent = app.fail("old", "recent")
+            app.query("update failed_jobs set failed_at = '2000-01-01' where exception like '%old is broken%'")
+            selects, megabytes = map(int, app.php(code).split())
+            check(selects < 25 and megabytes < 12, f"pruning took {selects} queries and {megabytes} MB")
+            equal((app.state(old), app.state(recent), len(app.rows())), ("gone", "buried", 1001), "the jobs and rows")
+
+
 def only_buried_jobs_are_forgotten(options):
     with application(options) as app:
         jobs = _, _, waiting, recent = app.fail("forgotten", "old", "waiting", "recent")
@@ -120,10 +204,8 @@ def reused_ids_are_left_alone(options):
 
 def racing_retries_run_once(options):
     with application(options) as app:
-        for is_gone in False, True:
-            [job] = app.fail("a")
-            if is_gone:
-                app.client.delete(job)
+        for change in lambda job: None, app.client.delete, lambda job: edit(app, '"timeout":null', '"timeout":99'):
+            change(*app.fail("a"))
             with app.holding("retry"):
                 for name in "abcd":
                     app.start(name, "queue:retry", "all")
@@ -221,6 +303,8 @@ def namespaces_need_read(options):
 
 if __name__ == "__main__":
     testing.main([failure_buries_and_blocks, locks_and_batches_work, limits_count_afresh, deadlines_count_afresh,
-                  rows_follow_their_jobs, only_buried_jobs_are_forgotten, reused_ids_are_left_alone,
+                  rows_follow_their_jobs, a_retry_honors_the_row, a_failed_replacement_keeps_the_row,
+                  a_kick_overtakes_a_replacement, pruning_reads_old_rows_in_chunks,
+                  only_buried_jobs_are_forgotten, reused_ids_are_left_alone,
                   racing_retries_run_once, a_slow_retry_keeps_the_next_failure, a_kick_overtakes_the_row,
                   workers_outlive_their_connections, a_timeout_buries, namespaces_need_read])
