@@ -16,15 +16,22 @@ final class Client
 {
     public const PRIORITY = 1024;
 
-    /** Outlasts a failover, and the 24 s after which a proxy without a cluster closes the connection itself. */
-    private const REPLY_SECONDS = 60;
+    /** The shortest wait for a reply. It outlasts a failover. */
+    private const REPLY_SECONDS = 10;
+    /** The same for a worker, which loses its job if it closes the connection. A proxy gives up first, after 24 s. */
+    private const WORKER_REPLY_SECONDS = 60;
     private const ERRORS_TUBE = 'coolbeans.errors';
     private const ERROR_BYTES = 4096;
     /** Keeps workers from a text that an older server has taken for a job. */
     private const STRAY_DELAY = 10 * 365 * 86400;
 
+    /** @var list<resource> the sockets of parent processes. Closing one would end its TLS session for both. */
+    private static array $inherited = [];
+
     /** @var resource|null */
     private $socket = null;
+    private int|false $pid = false;
+    private bool $isWorker = false;
     private int $connections = 0;
     private bool $awaitsReply = false;
     private string $used = 'default';
@@ -39,6 +46,7 @@ final class Client
     /** Returns a number for the open connection, or null. A reservation ends with its connection. */
     public function connection(): ?int
     {
+        $this->leaveParent();
         // A reply is still due if Laravel's timeout handler has interrupted a command.
         if ($this->socket !== null && ($this->awaitsReply || feof($this->socket))) {
             $this->close();
@@ -49,12 +57,11 @@ final class Client
 
     public function close(): void
     {
+        $this->leaveParent();
         if ($this->socket !== null) {
             fclose($this->socket);
         }
-        $this->socket = $this->takesErrors = null;
-        $this->used = $this->watched = 'default';
-        $this->awaitsReply = false;
+        $this->socket = null;
     }
 
     public function request(string $command): Reply
@@ -88,7 +95,12 @@ final class Client
      */
     public function put(array $puts, int $ttr): Generator
     {
-        return $this->pipeline(array_map(fn (array $put) => self::putOf($put['payload'], $put['delay'], $ttr), $puts));
+        $commands = array_map(fn (array $put): string => self::putOf($put['payload'], $put['delay'], $ttr), $puts);
+        try {
+            yield from $this->pipeline($commands);
+        } catch (ConnectionFailed $e) {
+            throw new ConnectionFailed("{$e->getMessage()} The job may exist, so another dispatch can duplicate it.");
+        }
     }
 
     public function reserve(string $tube, int $seconds): ?Reply
@@ -124,6 +136,7 @@ final class Client
     private function openForWork(): void
     {
         $this->open();
+        $this->isWorker = true;
         $this->takesErrors ??= $this->putError('probe', null)->word === 'BAD_FORMAT';
     }
 
@@ -153,6 +166,19 @@ final class Client
         }
     }
 
+    /** Gives up the connection after a fork, without reading from it or closing it. */
+    private function leaveParent(): void
+    {
+        if ($this->pid !== getmypid()) {
+            if ($this->socket !== null) {
+                self::$inherited[] = $this->socket;
+            }
+            $this->socket = null;
+            $this->pid = getmypid();
+            $this->isWorker = false;
+        }
+    }
+
     private function open(): void
     {
         if ($this->connection() !== null) {
@@ -166,6 +192,9 @@ final class Client
         }
         $this->socket = $socket;
         $this->connections++;
+        $this->takesErrors = null;
+        $this->used = $this->watched = 'default';
+        $this->awaitsReply = false;
     }
 
     private function exchange(string $command, int $waitSeconds = 0): Reply
@@ -181,7 +210,8 @@ final class Client
     {
         $bytes = implode("\r\n", $commands) . "\r\n";
         $this->awaitsReply = true;
-        stream_set_timeout($this->socket, self::REPLY_SECONDS + $waitSeconds);
+        $seconds = max((int) ceil($this->timeout), $this->isWorker ? self::WORKER_REPLY_SECONDS : self::REPLY_SECONDS);
+        stream_set_timeout($this->socket, $seconds + $waitSeconds);
         if (@fwrite($this->socket, $bytes) !== strlen($bytes)) {
             throw $this->lost();
         }
