@@ -20,6 +20,9 @@ final class Queue extends BeanstalkdQueue
     /** Limits the puts that are in flight at once. */
     private const WINDOW = 100;
 
+    /** @var array<string, bool> for each tube of the worker, whether it was empty since the last job or wait */
+    private array $wasEmpty = [];
+
     public function __construct(public Client $client, string $default, int $ttr, int $blockFor, bool $afterCommit)
     {
         $this->default = $default;
@@ -91,7 +94,7 @@ final class Queue extends BeanstalkdQueue
     public function pop(mixed $queue = null): ?Job
     {
         $tube = $this->getQueue($queue);
-        $reply = $this->client->reserve($tube, $this->blockFor);
+        $reply = $this->reserve($tube);
         if ($reply === null) {
             return null;
         }
@@ -107,6 +110,12 @@ final class Queue extends BeanstalkdQueue
             $this->client->close(); // returns the job now, not after its TTR
             throw $e;
         }
+    }
+
+    /** Announces a worker's queues, so that its first pop() does not wait on one while another has jobs. */
+    public function expectQueues(string ...$queues): void
+    {
+        $this->wasEmpty += array_fill_keys(array_map([$this, 'getQueue'], $queues), false);
     }
 
     public function deleteMessage(mixed $queue, mixed $id): void
@@ -146,6 +155,23 @@ final class Queue extends BeanstalkdQueue
 
         // The tool recognizes Laravel by the first field, and the history keeps only the start of a body.
         return array_slice($payload, 0, 2) + ['group' => (string) $group] + $payload;
+    }
+
+    /**
+     * Laravel polls a worker's queues in turn, so a wait on one delays the others. A worker with several queues
+     * therefore waits only when it returns to a tube and has found no job in between.
+     */
+    private function reserve(string $tube): ?Reply
+    {
+        $this->wasEmpty[$tube] ??= false;
+        $waits = $this->wasEmpty[$tube] || count($this->wasEmpty) === 1;
+        $reply = $this->client->reserve($tube, $waits ? $this->blockFor : 0);
+        if ($waits || $reply !== null) {
+            $this->wasEmpty = array_fill_keys(array_keys($this->wasEmpty), false);
+        }
+        $this->wasEmpty[$tube] = $reply === null;
+
+        return $reply;
     }
 
     private function countJobs(mixed $queue, string ...$states): int

@@ -8,6 +8,7 @@ use Illuminate\Queue\Console\RetryCommand as LaravelRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobProcessing;
 use Illuminate\Queue\Events\JobTimedOut;
+use Illuminate\Queue\Events\Looping;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Support\ServiceProvider as LaravelServiceProvider;
 
@@ -31,6 +32,12 @@ final class ServiceProvider extends LaravelServiceProvider
         $this->app['events']->listen([JobExceptionOccurred::class, JobTimedOut::class], function (object $event): void {
             if ($event->job instanceof Job) {
                 $event->job->sendError($event->exception ?? 'The job has timed out.');
+            }
+        });
+        $this->app['events']->listen(Looping::class, function (Looping $event): void {
+            $queue = $this->app['queue']->connection($event->connectionName);
+            if ($queue instanceof Queue) {
+                $queue->expectQueues(...explode(',', (string) $event->queue));
             }
         });
         $this->reportFatalErrors();
