@@ -4,7 +4,9 @@ declare(strict_types=1);
 
 namespace Coolbeans\Laravel;
 
+use Illuminate\Bus\Dispatcher;
 use Illuminate\Console\Command;
+use Illuminate\Queue\NullQueue;
 use InvalidArgumentException;
 use ReflectionClass;
 use RuntimeException;
@@ -38,17 +40,49 @@ final class ScheduleCommand extends Command
         $time = bin2hex(random_bytes(10));
         $arguments = str_replace('{{time}}', $time, $this->argument('arguments'), $times);
         $job = (new ReflectionClass($this->argument('job')))->newInstanceArgs($arguments);
-        $queue = $this->laravel['queue']->connection($this->option('connection') ?? $job->connection ?? null);
+        [$connection, $queueName] = $this->destinationOf($job);
+        $queue = $this->laravel['queue']->connection($this->option('connection') ?? $connection);
         if (!$queue instanceof Queue) {
             throw new InvalidArgumentException('The connection does not have the driver coolbeans; use --connection.');
         }
-        $tube = $queue->getQueue($this->option('queue') ?? $job->queue ?? null);
+        $tube = $queue->getQueue($this->option('queue') ?? $queueName);
         $body = self::template($queue->payloadOf($job, $tube), $time);
         if ($times > 0 && !str_contains($body, '{{time}}')) {
             throw new InvalidArgumentException('A job with {{time}} must keep that text as it is, and unencrypted.');
         }
 
         return $this->runTool([...$this->toolOptions($queue, $tube), '--', $this->argument('name')], $body);
+    }
+
+    /**
+     * Lets Laravel dispatch the job to a queue that only records it, because the rules differ between versions.
+     *
+     * @return array{mixed, mixed} the connection and the queue; null stands for the default
+     */
+    private function destinationOf(object $job): array
+    {
+        $recorder = new class extends NullQueue {
+            public mixed $queue = null;
+
+            public function push(mixed $job, mixed $data = '', mixed $queue = null): void
+            {
+                $this->queue = $queue;
+            }
+
+            public function later(mixed $delay, mixed $job, mixed $data = '', mixed $queue = null): void
+            {
+                $this->queue = $queue;
+            }
+        };
+        $connection = null;
+        $resolver = function (mixed $name) use (&$connection, $recorder): NullQueue {
+            $connection = $name;
+
+            return $recorder;
+        };
+        (new Dispatcher($this->laravel, $resolver))->dispatchToQueue($job);
+
+        return [$connection, $recorder->queue];
     }
 
     private static function template(string $payload, string $time): string
