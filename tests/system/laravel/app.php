@@ -79,6 +79,27 @@ class Secret extends Limited implements Illuminate\Contracts\Queue\ShouldBeEncry
 {
 }
 
+#[Illuminate\Queue\Attributes\Queue('reports'), Illuminate\Queue\Attributes\Connection('other')]
+class Attributed extends Task
+{
+}
+
+class Postponed extends Task
+{
+    public function __construct(string $name)
+    {
+        parent::__construct($name, queue: 'postponed', connection: 'other', delay: 600);
+    }
+}
+
+class SelfQueueing extends Task
+{
+    public function queue(Illuminate\Contracts\Queue\Queue $queue): void
+    {
+        $queue->pushOn('own', $this);
+    }
+}
+
 class Letter extends Illuminate\Mail\Mailable
 {
     use Illuminate\Bus\Queueable;
@@ -181,7 +202,10 @@ $app->instance('config', new Illuminate\Config\Repository([
     'app' => ['key' => str_repeat('k', 32), 'cipher' => 'AES-256-CBC', 'timezone' => 'UTC'],
     'queue' => [
         'default' => 'main',
-        'connections' => ['main' => json_decode(getenv('CONNECTION'), true)],
+        'connections' => [
+            'main' => $connection = json_decode(getenv('CONNECTION'), true),
+            'other' => ['retry_after' => 45] + $connection,
+        ],
         'failed' => ['driver' => getenv('FAILER') ?: 'database-uuids', 'database' => 'db', 'table' => 'failed_jobs'],
         'batching' => ['database' => 'db', 'table' => 'job_batches'],
     ],

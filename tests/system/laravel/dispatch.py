@@ -3,8 +3,10 @@
 
 import json
 import re
+import signal
 import socket
 import subprocess
+import time
 import zipfile
 
 from cbtest import testing
@@ -85,20 +87,26 @@ def bulk_waits_for_the_commit(options):
         equal(app.state(3), "delayed", "a job with a delay")
 
 
+def listen_everywhere(app):
+    """Starts the proxy p2, and yields once for each kind of listener, with the application connected to it."""
+    pem, tls, unix = app.c.dir / "proxy.pem", free_address(), app.c.dir / "s"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
+                    "-keyout", pem, "-out", pem, "-subj", "/CN=queue"], check=True, capture_output=True)
+    app.c.add_proxy("p2")
+    app.c.args["p2"] += ["--client-tls-cert", pem, "--listen-tls", tls, "--namespace", f"shop=unix:{unix}"]
+    app.c.start("p2")
+    app.connection["ssl"] = {"cafile": str(pem), "peer_name": "queue"}
+    for address in app.c.proxies["p2"], f"tls://{tls}", f"unix://{unix}:0":
+        app.connection["host"], app.connection["port"] = address.rsplit(":", 1)
+        yield address
+
+
 def producers_reconnect(options):
     with application(options) as app:
-        pem, tls, unix = app.c.dir / "proxy.pem", free_address(), app.c.dir / "s"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
-                        "-keyout", pem, "-out", pem, "-subj", "/CN=queue"], check=True, capture_output=True)
-        app.c.add_proxy("p2")
-        app.c.args["p2"] += ["--client-tls-cert", pem, "--listen-tls", tls, "--namespace", f"shop=unix:{unix}"]
-        app.c.start("p2")
-        app.connection["ssl"] = {"cafile": str(pem), "peer_name": "queue"}
         code = """Queue::push(new Task('a'));
                   hold('producer');
                   Queue::bulk([new Task('b', padding: str_repeat('x', 60000))])"""
-        for address in app.c.proxies["p2"], f"tls://{tls}", f"unix://{unix}:0":
-            app.connection["host"], app.connection["port"] = address.rsplit(":", 1)
+        for address in listen_everywhere(app):
             with app.holding("producer"):
                 app.start("producer", "eval", code)
                 app.wait_for("held producer")
@@ -106,6 +114,86 @@ def producers_reconnect(options):
                 app.c.start("p2")
             app.wait("producer")
             equal(app.work(), ["run a", "run b"], f"the runs through {address}")
+
+
+def children_have_their_own_connections(options):
+    code = """Queue::push(new Task('held'));
+              $job = Queue::pop();
+              foreach ([fn () => null, fn () => Queue::connection()->client->close()] as $first) {
+                  if (pcntl_fork() === 0) {
+                      $first();
+                      Queue::pushOn('forked', new Task('child'));
+                      %s;
+                  }
+                  pcntl_wait($status);
+              }
+              Queue::push(new Task('parent'));
+              $job->touch();
+              $job->delete()"""
+    with application(options) as app:
+        for address in listen_everywhere(app):
+            # At a normal exit, PHP ends every TLS session that the process has inherited.
+            app.php(code % ("posix_kill(getmypid(), SIGKILL)" if address.startswith("tls") else "exit"))
+            equal(app.work(), ["run parent"], f"the parent's queue, through {address}")
+            equal(app.work("--queue=forked"), ["run child"] * 2, f"the children's queue, through {address}")
+
+
+def a_dispatch_gives_up_before_a_worker(options):
+    code = """Queue::push(new Task('first'));
+              $job = getenv('WORKS') ? Queue::pop() : null;
+              hold(getenv('HOLD'));
+              note('sending');
+              Queue::push(new Task('second'));
+              $job?->delete()"""
+    # Unlike a proxy, beanstalkd keeps its connections however long it is frozen.
+    with application(options) as app, app.c.beanstalkd("plain", address=(address := free_address())):
+        app.connect(address)
+        with app.holding("last"):
+            with app.holding("first"):
+                app.connection["timeout"] = 600
+                app.start("patient", "eval", code, HOLD="first")
+                app.connection["timeout"] = 1
+                app.start("worker", "eval", code, HOLD="first", WORKS=1)
+                app.start("producer", "eval", code, HOLD="last")
+                app.wait_for("held first", 2)
+                app.wait_for("held last")
+                app.c.signal("plain", signal.SIGSTOP)
+            app.wait_for("sending", 2)
+            began = time.monotonic()
+        printed = app.wait("producer", fails=True)
+        waited = time.monotonic() - began
+        app.c.signal("plain", signal.SIGCONT)
+        check(10 <= waited < 50, f"the dispatch failed after {waited:.1f} s")
+        check("ConnectionFailed" in printed and "may exist" in printed, printed)
+        app.wait("worker")
+        app.wait("patient")
+        equal(sorted(app.work()), ["run first"] * 2 + ["run second"] * 3, "the runs, with the put that had no reply")
+
+
+def block_for_waits_only_without_jobs(options):
+    with application(options) as app:
+        app.connection["block_for"] = 600
+        app.client.watch("high")  # keeps the tube while it is empty
+        app.php("""Queue::pushOn('low', new Task('l1', next: new Task('h1', queue: 'high')));
+                   Queue::pushOn('low', new Task('l2'))""")
+        app.start("worker", "queue:work", "--queue=high,low", "--sleep=0")
+        app.wait_for("run l2")
+        equal(app.take_notes(), ["run l1", "run h1", "run l2"], "the runs")
+        app.start("single", "queue:work", "--queue=high", "--once")
+        until("both workers wait on the first queue", PATIENCE_S,
+              lambda: app.client.stats_tube("high")["current-waiting"] == 2)
+        app.c.kill("worker", "single")
+
+
+def schedules_go_where_a_dispatch_goes(options):
+    with application(options) as app:
+        for number, job_class in enumerate(["Attributed", "Postponed", "SelfQueueing"]):
+            app.php(f"dispatch(new {job_class}('a'))")
+            app.artisan("coolbeans:schedule", "a", job_class, "a", "--cron=0 0 29 2 *")
+            app.tool("schedule", "run", "a")
+            dispatched, scheduled = (app.client.stats_job(2 * number + job) for job in (1, 2))
+            for key in "tube", "ttr":  # each connection has its own TTR
+                equal(scheduled[key], dispatched[key], f"the {key} of {job_class}")
 
 
 def schedules_run_a_class(options):
@@ -143,4 +231,6 @@ def the_zip_is_complete(options):
 
 if __name__ == "__main__":
     testing.main([groups_reach_the_payload, bulk_is_pipelined, bulk_stops_at_a_refusal, bulk_waits_for_the_commit,
-                  producers_reconnect, schedules_run_a_class, the_zip_is_complete])
+                  producers_reconnect, children_have_their_own_connections, a_dispatch_gives_up_before_a_worker,
+                  block_for_waits_only_without_jobs, schedules_go_where_a_dispatch_goes,
+                  schedules_run_a_class, the_zip_is_complete])
