@@ -20,6 +20,7 @@
 # runs: docs/INSTALL.md#without-systemd
 
 import contextlib
+import json
 import re
 import shlex
 import textwrap
@@ -184,7 +185,9 @@ def jobs_and_schedules(options):
 def laravel(options):
     with reader(options) as r:
         app = Application(r.cluster, r.client)
-        app.connection["queue"] = "emails"
+        config = manual.block("docs/applications/laravel.md#install").text
+        documented = json.loads(app.php(f"echo json_encode([{config}]['coolbeans'])"))
+        app.connection = {**documented, "port": app.connection["port"]}
         job_class = manual.block("docs/applications/laravel.md#groups").text
         (r.cluster.dir / "SendEmail.php").write_text(f"<?php {job_class}")
         (r.cluster.dir / "artisan").write_text(ARTISAN)
