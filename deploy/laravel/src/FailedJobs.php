@@ -115,23 +115,23 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
      */
     public function retry(object $row, ?callable $warn = null): bool
     {
-        if ($this->queueOf($row) === null) {
+        $queue = $this->queueOf($row);
+        if ($queue === null) {
             return false;
         }
-        $retry = function () use ($row, $warn): void {
-            // Another retry may have finished since the row was read, and the job can fail again at any time.
-            if ($current = $this->reread($row)) {
-                $this->runAgain($current, $warn);
-                if ($this->reread($row)) {
-                    $this->rows->forget($row->id);
-                }
-            }
-        };
-        $store = $this->app['cache.store']->getStore();
-        $store instanceof LockProvider
-            ? $store->lock('coolbeans-retry:' . self::uuidOf($row->payload), self::LOCK_SECONDS)
-                ->block(self::LOCK_SECONDS, $retry)
-            : $retry();
+        $job = self::jobOf($row, $queue->client);
+        if ($job === null || self::isOutdated($job, $row, $queue)) {
+            $replace = fn () => $this->replace($row, $queue, $warn);
+            $store = $this->app['cache.store']->getStore();
+            $store instanceof LockProvider
+                ? $store->lock('coolbeans-retry:' . self::uuidOf($row->payload), self::LOCK_SECONDS)
+                    ->block(self::LOCK_SECONDS, $replace)
+                : $replace();
+        } elseif ($job['state'] !== 'buried' || self::kick(self::idOf($row), $queue->client)) {
+            $this->removeIfCurrent($row);
+        } else {
+            return $this->retry($row, $warn); // another client has just kicked or deleted the job
+        }
         $this->justRetried = (string) $row->id;
 
         return true;
@@ -151,48 +151,50 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
         $this->table()->where('payload', 'like', '{"uuid":"' . addcslashes($uuid, '%_\\') . '"%')->delete();
     }
 
-    /** Returns only once a job with the row's payload and queue is waiting or running. */
-    private function runAgain(object $row, ?callable $warn): void
+    /** @param array<string, string> $job */
+    private static function isOutdated(array $job, object $row, Queue $queue): bool
     {
-        $queue = $this->queueOf($row);
+        return $job['tube'] !== $queue->getQueue($row->queue)
+            || self::encode(self::unmarked($job['body'])) !== self::encode(self::unmarked($row->payload))
+            || ($job['state'] === 'buried' && (int) $job['ttr'] < $queue->ttr());
+    }
+
+    private static function kick(int $id, Client $client): bool
+    {
+        return $client->request("kick-job {$id}")->expect('KICKED', 'NOT_FOUND')->word === 'KICKED';
+    }
+
+    /** Deletes the row's job unless it is gone, puts the row's payload, and removes the row. Needs the retry lock. */
+    private function replace(object $row, Queue $queue, ?callable $warn): void
+    {
+        $row = $this->reread($row);
+        if ($row === null) {
+            return; // another retry held the lock first
+        }
         $id = self::idOf($row);
         $job = self::jobOf($row, $queue->client);
-        if ($job === null) {
-            self::put($row, $queue);
-
-            return;
-        }
-        $differs = $job['tube'] !== $queue->getQueue($row->queue)
-            || self::encode(self::unmarked($job['body'])) !== self::encode(self::unmarked($row->payload));
-        if (!$differs && $job['state'] !== 'buried') {
-            return;
-        }
-        if (!$differs && (int) $job['ttr'] >= $queue->ttr()) {
-            $queue->client->request("kick-job {$id}")->expect('KICKED', 'NOT_FOUND');
-
-            return;
-        }
-        if ($job['state'] !== 'buried' || !self::deleteIfBuried($id, $queue->client)) {
+        if ($job !== null && ($job['state'] !== 'buried' || !self::deleteIfBuried($id, $queue->client))) {
             throw new RuntimeException(
                 "Cannot replace job {$id} with the failed job {$row->id}, because it is no longer buried. "
                 . "Run 'coolbeans show {$id}'."
             );
         }
-        $newId = self::put($row, $queue);
-        if ($warn !== null) {
+        $payload = self::unmarked($row->payload);
+        // With the old id, the body differs from that of each earlier retry, so dedup-window does not drop it.
+        $payload->{Job::AFRESH} = $id;
+        $newId = $queue->pushRaw(self::encode($payload), $row->queue);
+        $this->removeIfCurrent($row);
+        if ($job !== null && $warn !== null) {
             $loss = isset(json_decode($job['body'])->group) ? ', and has lost its place in its group' : '';
             $warn("Job {$id} is now job {$newId}{$loss}: its payload, its queue or retry_after has changed.");
         }
     }
 
-    /** Puts the row's payload, and returns the new job's id. */
-    private static function put(object $row, Queue $queue): int
+    private function removeIfCurrent(object $row): void
     {
-        $payload = self::unmarked($row->payload);
-        // With the old id, the body differs from that of each earlier retry, so dedup-window does not drop it.
-        $payload->{Job::AFRESH} = self::idOf($row);
-
-        return $queue->pushRaw(self::encode($payload), $row->queue);
+        if ($this->reread($row) !== null) {
+            $this->rows->forget($row->id);
+        }
     }
 
     /** Returns null if the row is gone, or now stands for a later failure. */

@@ -137,20 +137,30 @@ def a_failed_replacement_keeps_the_row(options):
         equal((app.rows(), app.work()), ([], ["run good"]), "the rows and runs after the next retry")
 
 
-def a_kick_overtakes_a_replacement(options):
-    with application(options) as app, socket.create_server(("127.0.0.1", 0)) as server:
-        [job] = app.fail("typo")
-        edit(app, "typo", "good")
-        body, stats = app.client.peek(job)[1], b"tube: jobs\nstate: buried\nttr: 90\n"
+def serve_retry(app, replies):
+    """Acts as a server with these replies to a `queue:retry` that fails. Returns the commands, without their bodies."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(PATIENCE_S)
         app.connect(f"127.0.0.1:{server.getsockname()[1]}")
         app.start("retry", "queue:retry", "all")
-        with server.accept()[0] as peer, peer.makefile("rb") as commands:
+        with server.accept()[0] as peer, peer.makefile() as lines:
             peer.settimeout(PATIENCE_S)
-            peer.sendall(b"FOUND %d %d\r\n%s\r\nOK %d\r\n%s\r\nNOT_FOUND\r\n" % (job, len(body), body, len(stats), stats))
-            equal([line.split()[0] for line in commands], [b"peek", b"stats-job", b"delete-if"], "the commands")
-        app.wait("retry", fails=True)
-        equal(len(app.rows()), 1, "the rows")
+            peer.sendall("".join(f"{reply}\r\n" for reply in replies).encode())
+            commands = [line.split()[0] for line in lines if not line.startswith("{")]
+    app.wait("retry", fails=True)
+    return commands
+
+
+def an_overtaken_retry_keeps_the_row(options):
+    with application(options) as app:
+        [job] = app.fail("typo")
+        body, stats = app.client.peek(job)[1].decode(), "tube: jobs\nstate: buried\nttr: 90\n"
+        buried = [f"FOUND {job} {len(body)}\r\n{body}", f"OK {len(stats)}\r\n{stats}"]
+        commands = serve_retry(app, [*buried, *["NOT_FOUND"] * 3, "USING jobs", "OUT_OF_MEMORY"])
+        equal((commands[-1], len(app.rows())), ("put", 1), "the last command and the rows, after a delete overtook")
+        edit(app, "typo", "good")
+        commands = serve_retry(app, [*buried * 2, "NOT_FOUND"])
+        equal((commands[-1], len(app.rows())), ("delete-if", 1), "the last command and the rows, after a kick overtook")
 
 
 def pruning_reads_old_rows_in_chunks(options):
@@ -304,7 +314,7 @@ def namespaces_need_read(options):
 if __name__ == "__main__":
     testing.main([failure_buries_and_blocks, locks_and_batches_work, limits_count_afresh, deadlines_count_afresh,
                   rows_follow_their_jobs, a_retry_honors_the_row, a_failed_replacement_keeps_the_row,
-                  a_kick_overtakes_a_replacement, pruning_reads_old_rows_in_chunks,
+                  an_overtaken_retry_keeps_the_row, pruning_reads_old_rows_in_chunks,
                   only_buried_jobs_are_forgotten, reused_ids_are_left_alone,
                   racing_retries_run_once, a_slow_retry_keeps_the_next_failure, a_kick_overtakes_the_row,
                   workers_outlive_their_connections, a_timeout_buries, namespaces_need_read])
