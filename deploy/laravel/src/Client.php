@@ -95,12 +95,7 @@ final class Client
      */
     public function put(array $puts, int $ttr): Generator
     {
-        $commands = array_map(fn (array $put): string => self::putOf($put['payload'], $put['delay'], $ttr), $puts);
-        try {
-            yield from $this->pipeline($commands);
-        } catch (ConnectionFailed $e) {
-            throw new ConnectionFailed("{$e->getMessage()} The job may exist, so another dispatch can duplicate it.");
-        }
+        return $this->pipeline(array_map(fn (array $put) => self::putOf($put['payload'], $put['delay'], $ttr), $puts));
     }
 
     public function reserve(string $tube, int $seconds): ?Reply
@@ -244,7 +239,10 @@ final class Client
     {
         $this->close();
 
-        return new ConnectionFailed("The connection to coolbeans at {$this->address} closed or timed out.");
+        return new ConnectionFailed(
+            "The connection to coolbeans at {$this->address} closed or timed out. "
+            . "A job that was being dispatched may exist. Run 'coolbeans status'."
+        );
     }
 
     private static function putOf(string $body, int $delay, int $ttr): string
