@@ -180,8 +180,7 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
             );
         }
         $payload = self::unmarked($row->payload);
-        // With the old id, the body differs from that of each earlier retry, so dedup-window does not drop it.
-        $payload->{Job::AFRESH} = $id;
+        $payload->{Job::AFRESH} = true;
         $newId = $queue->pushRaw(self::encode($payload), $row->queue);
         $this->removeIfCurrent($row);
         if ($job !== null && $warn !== null) {

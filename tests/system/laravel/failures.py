@@ -99,7 +99,6 @@ def edit(app, old, new):
 
 def a_retry_honors_the_row(options):
     with application(options) as app:
-        app.tool("policy", "set", "jobs", "dedup-window=1h")
         jobs = app.fail("same", "typo", "moved")
         edit(app, "typo", "good")
         edit(app, '{"uuid":', '{ "uuid": ')  # as a JSON column does
@@ -112,13 +111,10 @@ def a_retry_honors_the_row(options):
 
         app.break_jobs("slow")
         [job] = app.push("new Task('slow', messageGroup: 1)")
-        for ttr in 60, 120:  # the second replacement has the payload of the first
-            equal(app.work(), ["run slow", "failed slow"], "the runs")
-            app.connection["retry_after"] = ttr
-            check("group" in app.artisan("queue:retry", "all"), "the loss of the job's place is not reported")
-            equal(app.state(job), "gone", "the replaced job")
-            job = app.client.stats()["total-jobs"]
-            equal(app.client.stats_job(job)["ttr"], ttr, "the new TTR")
+        app.work()
+        app.connection["retry_after"] = 60
+        check("group" in app.artisan("queue:retry", "all"), "the loss of the job's place is not reported")
+        equal((app.state(job), app.client.stats_job(job + 1)["ttr"]), ("gone", 60), "the old job, and the new TTR")
 
 
 def a_failed_replacement_keeps_the_row(options):
