@@ -1,5 +1,8 @@
 /* Compares the tool's merged answers with the log, while three members' histories have faults.
  *
+ * The rules: what is shown is `true` and not `removed`; what a member has is `found`, and `listed`
+ * once and in order; a claim is `complete`; the `file` survives and keeps its size.
+ *
  * usage: test_merged_history [FIRST_SEED [COUNT]] */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -19,12 +22,12 @@ static struct {
     uint64_t records, unknown_ends, filled_bodies, filled_errors, complete, removed, trimmed;
 } seen;
 
-#define EXPECT(condition, id) ((condition) ? (void)0 : fail(#condition, id))
+#define EXPECT(rule, condition, id) ((condition) ? (void)0 : fail(rule, #condition, id))
 
-static void fail(const char *condition, uint64_t id)
+static void fail(const char *rule, const char *condition, uint64_t id)
 {
-    fprintf(stderr, "seed %" PRIu64 ": after entry %" PRIu64 ", job %" PRIu64 " fails: %s\n", seed,
-            rig.last, id, condition);
+    fprintf(stderr, "seed %" PRIu64 ": after entry %" PRIu64 ", job %" PRIu64 " violates %s: %s\n",
+            seed, rig.last, id, rule, condition);
     rig_stop();
     exit(1);
 }
@@ -128,7 +131,7 @@ static void read_member(struct check *c, struct rig_member *m)
         while (query.n_ids < 128 && id < rig.log[rig.last].next_id) {
             query.ids[query.n_ids++] = id++;
         }
-        EXPECT(rig_ask(m, &query, &page) && page.next == 0, id);
+        EXPECT("found", rig_ask(m, &query, &page) && page.next == 0, id);
         for (uint32_t i = 0; i < page.n_records; i++) {
             add_copy(c, &page.records[i]);
         }
@@ -181,15 +184,17 @@ static uint64_t check_steps(const struct check *c, const struct wire_record *r)
         bool is_next =
             e->id == r->id && n < r->n_steps && s->kind == e->step && s->attempt == e->attempt;
         if (is_next) {
-            EXPECT(s->at_ms == RIG_WALL_MS + e->stamp_ms, r->id);
-            EXPECT(s->kind != CB_STEP_ERROR || cb_span_eq(s->text, rig_error(index)), r->id);
-            EXPECT(s->kind == CB_STEP_ERROR || index > unkept || index < c->missed, r->id);
+            EXPECT("true", s->at_ms == RIG_WALL_MS + e->stamp_ms, r->id);
+            EXPECT("true", s->kind != CB_STEP_ERROR || cb_span_eq(s->text, rig_error(index)),
+                   r->id);
+            EXPECT("removed", s->kind == CB_STEP_ERROR || index > unkept || index < c->missed,
+                   r->id);
         }
         n += is_next;
         missing += e->id == r->id && !is_next && index > unkept;
     }
     bool has_unknown_end = n < r->n_steps && r->steps[n].kind == CB_STEP_MISSED_END && j->end != 0;
-    EXPECT(n + has_unknown_end == r->n_steps, r->id);
+    EXPECT("true", n + has_unknown_end == r->n_steps, r->id);
     seen.unknown_ends += has_unknown_end;
     return missing;
 }
@@ -198,13 +203,14 @@ static void check_record(const struct check *c, const struct wire_record *r)
 {
     const struct rig_job *j = &rig.jobs[r->id];
     const struct copy shown = copy_of(c, r), *best = &c->copies[r->id];
-    EXPECT(cb_span_eq(r->tube, cb_span_str(rig_tubes[j->tube])), r->id);
-    EXPECT(r->body.len == 0 || cb_span_eq(r->body, rig_body(r->id)), r->id);
+    EXPECT("true", cb_span_eq(r->tube, cb_span_str(rig_tubes[j->tube])), r->id);
+    EXPECT("true", r->body.len == 0 || cb_span_eq(r->body, rig_body(r->id)), r->id);
     /* An unknown end is later than the real one, and its record lasts that much longer. */
-    EXPECT(!shown.has_real_end || !is_removed(j, 2) || j->end < cb_min(c->missed, c->unseen),
+    EXPECT("removed",
+           !shown.has_real_end || !is_removed(j, 2) || j->end < cb_min(c->missed, c->unseen),
            r->id);
-    EXPECT(shown.has_real_end == best->has_real_end && shown.steps >= best->steps, r->id);
-    EXPECT(shown.has_body == best->has_body && shown.errors == best->errors, r->id);
+    EXPECT("found", shown.has_real_end == best->has_real_end && shown.steps >= best->steps, r->id);
+    EXPECT("found", shown.has_body == best->has_body && shown.errors == best->errors, r->id);
     (void)check_steps(c, r);
     seen.records++;
     seen.filled_errors += shown.steps > best->steps;
@@ -215,12 +221,13 @@ static void on_listed(void *data, const struct wire_record *r)
 {
     struct check *c = data;
     uint64_t end_ms = ctl_record_end(r)->at_ms;
-    EXPECT(!c->is_listed[r->id] && c->copies[r->id].has_text, r->id);
+    EXPECT("listed", !c->is_listed[r->id] && c->copies[r->id].has_text, r->id);
     c->is_listed[r->id] = true;
     check_record(c, r);
     /* A search can match only a copy with an unknown end, which then decides the job's place. */
     if (c->text[0] == '\0') {
-        EXPECT(c->last_end_ms == 0 || end_ms == c->last_end_ms ||
+        EXPECT("listed",
+               c->last_end_ms == 0 || end_ms == c->last_end_ms ||
                    c->is_oldest_first == (end_ms > c->last_end_ms),
                r->id);
         c->last_end_ms = end_ms;
@@ -254,7 +261,8 @@ static void check_job(const struct check *c, struct ctl_history *h, uint64_t id,
     const struct rig_job *j = &rig.jobs[id];
     const struct copy *best = &c->copies[id];
     bool is_selected = c->tube[0] == '\0' || strcmp(c->tube, rig_tubes[j->tube]) == 0;
-    EXPECT(c->is_listed[id] == (is_selected && best->has_text) ||
+    EXPECT("found",
+           c->is_listed[id] == (is_selected && best->has_text) ||
                (!c->is_listed[id] && is_removed(j, 0)),
            id);
     /* A list of all tubes makes its claim only for the times at which a tube had `keep`. */
@@ -264,8 +272,9 @@ static void check_job(const struct check *c, struct ctl_history *h, uint64_t id,
         (c->tube[0] != '\0' ? keep_ms(rig.last, j) > 0 : last_unkept(j) == 0 && !is_removed(j, 0));
     if (is_claimed || below(4) == 0) {
         const struct wire_record *r = ctl_history_find(h, id, false);
-        EXPECT((r != NULL) == (best->steps > 0) || (r == NULL && is_removed(j, 0)), id);
-        EXPECT(!is_claimed || (r != NULL && r->body.len > 0 && check_steps(c, r) == 0), id);
+        EXPECT("found", (r != NULL) == (best->steps > 0) || (r == NULL && is_removed(j, 0)), id);
+        EXPECT("complete", !is_claimed || (r != NULL && r->body.len > 0 && check_steps(c, r) == 0),
+               id);
         if (r != NULL) {
             check_record(c, r);
         }
@@ -339,6 +348,20 @@ static void advance(struct rig_member *m, bool is_large)
     }
 }
 
+/* Without gaps, only a trim can end the member's claim. */
+static void advance_without_faults(struct rig_member *m)
+{
+    if (m->store == NULL) {
+        rig_boot(m);
+    }
+    while (m->applied < rig.last) {
+        rig_apply(m);
+        if (m->applied % 20 == 0) {
+            rig_run_task(m);
+        }
+    }
+}
+
 static void run(void)
 {
     bool is_large = seed % LARGE_EVERY == 0;
@@ -348,7 +371,11 @@ static void run(void)
             (!is_large && below(150) == 0 ? rig_append_change : rig_append_step)();
         }
         for (size_t i = 0; i < RIG_MEMBERS; i++) {
-            advance(&rig.members[i], is_large);
+            if (i == 0 && seed % (2 * LARGE_EVERY) == 0) {
+                advance_without_faults(&rig.members[i]);
+            } else {
+                advance(&rig.members[i], is_large);
+            }
         }
         if (below(is_large ? 20 : 2) == 0) {
             check_answers();
@@ -356,8 +383,8 @@ static void run(void)
     }
     check_answers();
     for (size_t i = 0; i < RIG_MEMBERS; i++) {
-        EXPECT(rig.members[i].task.counters.restarts == 0, 0);
-        EXPECT(rig.members[i].task.counters.file_bytes <= HISTORY_BYTES_MIN, 0);
+        EXPECT("file", rig.members[i].task.counters.restarts == 0, 0);
+        EXPECT("file", rig.members[i].task.counters.file_bytes <= HISTORY_BYTES_MIN, 0);
         seen.trimmed += is_large && rig.members[i].task.counters.file_bytes > HISTORY_BYTES_MIN / 2;
     }
     rig_stop();
