@@ -38,6 +38,7 @@ final class Job extends LaravelJob implements JobContract
     private ?array $round = null;
     private bool $isFailing = false;
     private bool $isBuried = false;
+    private bool $wasGoneBeforeRow = false;
     private bool $hasSentError = false;
 
     /** @param array<string, string> $stats */
@@ -138,13 +139,29 @@ final class Job extends LaravelJob implements JobContract
         try {
             parent::fail($e);
         } finally {
-            // A job that was kicked while failed() ran has started without seeing its row.
+            // A job that was kicked while failed() ran has started without seeing its row. But if the job went only
+            // after the row was written, `queue:retry` may be replacing it, and the row is then its only copy.
             $this->reportOnly(function (): void {
-                if ($this->isBuried && ($this->client->stats('job', $this->id)['state'] ?? null) !== 'buried') {
+                if ($this->isBuried && ($this->wasGoneBeforeRow || !in_array($this->state(), ['buried', null], true))) {
                     $this->removeRow();
                 }
             });
         }
+    }
+
+    /** Laravel writes the row after this call. */
+    protected function failed(mixed $e): void
+    {
+        try {
+            parent::failed($e);
+        } finally {
+            $this->reportOnly(fn () => $this->wasGoneBeforeRow = $this->isBuried && $this->state() === null);
+        }
+    }
+
+    private function state(): ?string
+    {
+        return $this->client->stats('job', $this->id)['state'] ?? null;
     }
 
     /** Sends the first error of this attempt to the job's history. */

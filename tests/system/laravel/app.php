@@ -230,6 +230,10 @@ array_map([$app, 'register'], [
 $app->boot();
 $app['events']->listen(Ordered::class, Listener::class);
 $app['events']->listen(Illuminate\Queue\Events\JobRetryRequested::class, fn () => hold('retry'));
+$app['events']->listen(
+    Illuminate\Database\Events\QueryExecuted::class,
+    fn ($query) => str_starts_with($query->sql, 'insert into "failed_jobs"') ? hold('row') : null
+);
 if (getenv('HOURS')) {
     Illuminate\Support\Carbon::setTestNow(now()->addHours((int) getenv('HOURS')));
 }

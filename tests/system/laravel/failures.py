@@ -257,6 +257,19 @@ def a_kick_overtakes_the_row(options):
         equal(app.rows(), [], "the rows of a job that has succeeded")
 
 
+def a_refused_replacement_overtakes_the_worker(options):
+    with application(options) as app:
+        app.break_jobs("a")
+        app.push("new Task('a')")
+        with app.holding("row"):
+            app.start("slow", *WORK)
+            app.wait_for("held row")
+            app.query("""update failed_jobs set payload = json_set(payload, '$.padding', hex(zeroblob(40000)))""")
+            app.artisan("queue:retry", "all", fails=True)
+        app.wait("slow")
+        equal(len(app.rows()), 1, "the rows, one of which is the only copy of the job")
+
+
 def workers_outlive_their_connections(options):
     with application(options, proxies=2) as app:
         app.connect(app.c.proxies["p2"])
@@ -313,4 +326,5 @@ if __name__ == "__main__":
                   an_overtaken_retry_keeps_the_row, pruning_reads_old_rows_in_chunks,
                   only_buried_jobs_are_forgotten, reused_ids_are_left_alone,
                   racing_retries_run_once, a_slow_retry_keeps_the_next_failure, a_kick_overtakes_the_row,
-                  workers_outlive_their_connections, a_timeout_buries, namespaces_need_read])
+                  a_refused_replacement_overtakes_the_worker, workers_outlive_their_connections, a_timeout_buries,
+                  namespaces_need_read])
