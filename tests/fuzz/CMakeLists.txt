@@ -17,7 +17,8 @@ cb_fuzz(fuzz_revocation SOURCES fuzz_revocation.c LINK cb_tls)
 # Single files, because their libraries would bring the whole tool into this build.
 set(ctl ${CMAKE_SOURCE_DIR}/src/ctl)
 cb_fuzz(fuzz_typed
-  SOURCES fuzz_typed.c ${ctl}/cli/ctl_text.c ${ctl}/client/ctl_policy_draft.c ${ctl}/client/ctl_policy_path.c
+  SOURCES fuzz_typed.c ${ctl}/cli/ctl_text.c ${ctl}/cli/ctl_time.c ${ctl}/client/ctl_policy_draft.c
+          ${ctl}/client/ctl_policy_path.c
           ${ctl}/client/ctl_policy_text.c ${ctl}/cmd/schedule/placeholders.c ${ctl}/cmd/schedule/words.c
           ${ctl}/jobs/ctl_body.c ${ctl}/jobs/ctl_filter.c ${ctl}/jobs/ctl_payload.c
   LINK cb_base cb_sys PRIVATE PkgConfig::JANSSON)

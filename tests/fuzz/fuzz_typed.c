@@ -3,6 +3,7 @@
  * feeds the text to the reader of frameworks' job bodies. */
 #include "common/base/cb_duration.h"
 #include "common/base/cb_mem.h"
+#include "ctl/cli/ctl_time.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/cmd/schedule/placeholders.h"
 #include "ctl/cmd/schedule/words.h"
@@ -76,11 +77,22 @@ static void try_placeholders(struct cb_span in)
     cb_free(text);
 }
 
+static void try_time(struct cb_span in)
+{
+    char *text = text_of(in);
+    struct cb_buf error = CB_BUF_NULL;
+    uint64_t ms;
+    CB_ASSERT(ctl_time_read(text, in.len % 2 == 0, &ms, &error) ? ms > 0 : cb_buf_len(&error) > 0);
+    cb_buf_fini(&error);
+    cb_free(text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct cb_span rest = cb_span(data, size), first;
     if (pieces_next(&rest, &first)) {
         try_duration(first);
+        try_time(first);
         try_filter(first, rest);
         try_words(first);
         try_placeholders(first);

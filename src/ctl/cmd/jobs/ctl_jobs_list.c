@@ -6,6 +6,7 @@
 #include "common/base/cb_math.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/cli/ctl_time.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/cmd/jobs/finished.h"
 #include "ctl/cmd/jobs/selection.h"
@@ -345,8 +346,8 @@ run_finished(struct cli *cli, const struct ctl_selection *s, const struct wire_j
     const struct list_options *o = cli->options;
     struct ctl_history_listing l = {
         .query.from = o->from, .filter = &s->filter, .limit = o->limit > 0 ? o->limit : UINT64_MAX};
-    if (!finished_read_time(o->since, false, &l.query.since_ms, &cli->error) ||
-        !finished_read_time(o->until, true, &l.query.until_ms, &cli->error)) {
+    if (!ctl_time_read(o->since, false, &l.query.since_ms, &cli->error) ||
+        !ctl_time_read(o->until, true, &l.query.until_ms, &cli->error)) {
         return CLI_USAGE;
     }
     if (s->condition != CB_CONDITION_NONE || o->backup != NULL || s->state != 0 ||

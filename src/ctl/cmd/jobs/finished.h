@@ -9,9 +9,6 @@
 #include "ctl/jobs/ctl_history.h"
 #include "ctl/jobs/ctl_queue.h"
 
-/* Reads a time of day, or a duration before now, as a Unix time. NULL gives 0. */
-CB_MUST_USE bool
-finished_read_time(const char *text, bool is_end, uint64_t *ms, struct cb_buf *error);
 CB_MUST_USE bool finished_list(struct cli *cli,
                                struct ctl_queue *q,
                                struct ctl_history_listing *l,

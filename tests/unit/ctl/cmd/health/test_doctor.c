@@ -101,6 +101,21 @@ static void faults_of_the_cluster(void **state)
     expect("x:1 other_cluster, y:1 no_member");
 }
 
+static void a_full_cluster_names_the_tube_with_most_bytes(void **state)
+{
+    (void)state;
+    struct wire_tube_row rows[] = {{.name = cb_span_str("invoices"), .ready = 1000, .bytes = 5000},
+                                   {.name = cb_span_str("export"), .ready = 2, .bytes = 9000}};
+    struct doctor_report r;
+    healthy(3);
+    n1->puts_refused = true;
+    facts.tubes = (struct ctl_tubes){.rows = rows, .n = 2};
+    doctor_judge(&facts, &r);
+    assert_non_null(strstr(r.findings[0].seen, "export"));
+    assert_null(strstr(r.findings[0].seen, "invoices"));
+    doctor_report_fini(&r);
+}
+
 static void findings_about_policies_end_with_their_cause(void **state)
 {
     (void)state;
@@ -516,6 +531,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_newer_program_does_not_mend_a_certificate),
         cmocka_unit_test(faults_of_the_cluster),
+        cmocka_unit_test(a_full_cluster_names_the_tube_with_most_bytes),
         cmocka_unit_test(findings_about_policies_end_with_their_cause),
         cmocka_unit_test(a_group_is_reported_once_it_stays_blocked),
         cmocka_unit_test(faults_of_members),

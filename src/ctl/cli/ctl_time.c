@@ -1,0 +1,102 @@
+#include "ctl/cli/ctl_time.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "common/base/cb_duration.h"
+#include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
+#include "common/sys/cb_clock.h"
+#include "ctl/cli/ctl_text.h"
+
+#define UNIX_TIME_MIN 1000000000
+
+/* Returns the earlier or the later moment of a local time, which differ in an hour that repeats. */
+static time_t local_time(struct tm fields, bool is_end)
+{
+    struct tm guess = fields;
+    guess.tm_isdst = -1;
+    time_t found = mktime(&guess);
+    for (int is_dst = 0; is_dst <= 1; is_dst++) {
+        struct tm other = fields;
+        other.tm_isdst = is_dst;
+        time_t seconds = mktime(&other);
+        found = other.tm_hour == fields.tm_hour && other.tm_min == fields.tm_min &&
+                        is_end == (seconds > found)
+                    ? seconds
+                    : found;
+    }
+    return found;
+}
+
+/* Reads what follows the fields: a fraction, and a zone. An end covers its whole second. */
+static bool
+read_rest(const char *rest, struct tm fields, bool has_seconds, bool is_end, uint64_t *ms)
+{
+    struct tm day = fields, zone = {0};
+    uint64_t fraction_ms = has_seconds && is_end ? 999 : 0;
+    if (has_seconds && (rest[0] == '.' || rest[0] == ',') && isdigit((unsigned char)rest[1])) {
+        fraction_ms = 0;
+        for (uint64_t unit = 100; isdigit((unsigned char)*++rest); unit /= 10) {
+            fraction_ms += unit * (uint64_t)(*rest - '0');
+        }
+    }
+    rest += strspn(rest, " ");
+    const char *end = strcmp(rest, "UTC") == 0 ? ""
+                      : rest[0] != '\0'        ? strptime(rest, "%z", &zone)
+                                               : rest;
+    time_t as_utc = timegm(&day);
+    time_t seconds = rest[0] != '\0' ? as_utc - zone.tm_gmtoff : local_time(fields, is_end);
+    *ms = (uint64_t)seconds * 1000 + fraction_ms;
+    return end != NULL && end[0] == '\0' && seconds > 0 &&
+           day.tm_mday == fields.tm_mday; /* not February 30 */
+}
+
+static bool read_date(const char *text, bool is_end, uint64_t *ms)
+{
+    static const char *const formats[] = {"%F %T", "%FT%T", "%F %R", "%FT%R", "%F", "%Y%m%d"};
+    struct tm fields;
+    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+        bool is_compact = formats[i][1] == 'Y';
+        fields = (struct tm){0};
+        const char *rest = strptime(text, formats[i], &fields);
+        if (rest != NULL &&
+            (!is_compact || (strlen(text) == 8 && rest[0] == '\0' && fields.tm_year >= 100)) &&
+            read_rest(rest, fields, i < 2, is_end, ms)) {
+            return true;
+        }
+    }
+    time_t now = time(NULL);
+    if ((strcmp(text, "today") != 0 && strcmp(text, "yesterday") != 0) ||
+        localtime_r(&now, &fields) == NULL) {
+        return false;
+    }
+    fields = (struct tm){.tm_year = fields.tm_year,
+                         .tm_mon = fields.tm_mon,
+                         .tm_mday = fields.tm_mday - (text[0] == 'y')};
+    *ms = (uint64_t)local_time(fields, false) * 1000;
+    return true;
+}
+
+bool ctl_time_read(const char *text, bool is_end, uint64_t *ms, struct cb_buf *error)
+{
+    uint64_t ago_ns;
+    *ms = 0;
+    if (text == NULL || read_date(text, is_end, ms)) {
+        return true;
+    }
+    uint64_t number = text[strspn(text, "0123456789")] == '\0' ? strtoull(text, NULL, 10) : 0;
+    if (number >= UNIX_TIME_MIN && number < CB_ID_MAX / 1000) {
+        *ms = number * 1000 + (is_end ? 999 : 0);
+    } else if (cb_duration_parse_ns(cb_span_str(text), &ago_ns)) {
+        *ms = cb_max(cb_excess(cb_clock_wall_ns(cb_clock_system()), ago_ns) / CB_NS_PER_MS, 1);
+    } else {
+        cb_buf_append_str(error, "invalid time '");
+        ctl_text_preview(error, cb_span_str(text), 0, CTL_TYPED_MAX);
+        cb_buf_append_str(error,
+                          "'; give a duration such as 2h, or a time such as '2026-03-01 14:30'");
+        return false;
+    }
+    return true;
+}
