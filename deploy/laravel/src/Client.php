@@ -59,6 +59,8 @@ final class Client
     {
         $this->leaveParent();
         if ($this->socket !== null) {
+            // A program that a job has started inherits the socket, and would keep the connection open.
+            @stream_socket_shutdown($this->socket, STREAM_SHUT_RDWR);
             fclose($this->socket);
         }
         $this->socket = null;
@@ -251,7 +253,8 @@ final class Client
     }
 
     /** Keeps a name from adding commands to the stream. */
-    private static function checked(string $tube): string
+    /** Returns the name, or throws if no tube can have it. */
+    public static function checked(string $tube): string
     {
         return preg_match('~^(?!-)[\w+/;.$()-]{1,200}$~D', $tube)
             ? $tube

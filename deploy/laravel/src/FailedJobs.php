@@ -111,12 +111,17 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
     /**
      * Runs a row's job again, and removes the row. Returns false if the row belongs to another driver.
      *
-     * @param (callable(string): void)|null $warn gets a message if a new job has replaced the buried one
+     * @param (callable(string): void)|null $warn gets a message if a new job replaces the buried one
      */
     public function retry(object $row, ?callable $warn = null): bool
     {
         $queue = $this->queueOf($row);
         if ($queue === null) {
+            // Laravel would put the body `null`, and remove the row.
+            if ($this->isOurs((string) $row->connection) && json_decode($row->payload) === null) {
+                throw new RuntimeException("The payload of the failed job {$row->id} is not valid JSON.");
+            }
+
             return false;
         }
         $job = self::jobOf($row, $queue->client);
@@ -171,6 +176,7 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
         if ($row === null) {
             return; // another retry held the lock first
         }
+        Client::checked($queue->getQueue($row->queue));
         $id = self::idOf($row);
         $job = self::jobOf($row, $queue->client);
         if ($job !== null && ($job['state'] !== 'buried' || !self::deleteIfBuried($id, $queue->client))) {
@@ -179,14 +185,14 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
                 . "Run 'coolbeans show {$id}'."
             );
         }
-        $payload = self::unmarked($row->payload);
-        $payload->{Job::AFRESH} = true;
-        $newId = $queue->pushRaw(self::encode($payload), $row->queue);
-        $this->removeIfCurrent($row);
         if ($job !== null && $warn !== null) {
             $loss = isset(json_decode($job['body'])->group) ? ', and has lost its place in its group' : '';
-            $warn("Job {$id} is now job {$newId}{$loss}: its payload, its queue or retry_after has changed.");
+            $warn("Job {$id} is replaced by a new job{$loss}: its payload, its queue or retry_after has changed.");
         }
+        $payload = self::unmarked($row->payload);
+        $payload->{Job::AFRESH} = true;
+        $queue->pushRaw(self::encode($payload), $row->queue);
+        $this->removeIfCurrent($row);
     }
 
     private function removeIfCurrent(object $row): void

@@ -9,6 +9,7 @@ use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobProcessing;
 use Illuminate\Queue\Events\JobTimedOut;
 use Illuminate\Queue\Events\Looping;
+use Illuminate\Queue\Events\WorkerStopping;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Support\ServiceProvider as LaravelServiceProvider;
 
@@ -34,10 +35,16 @@ final class ServiceProvider extends LaravelServiceProvider
                 $event->job->sendError($event->exception ?? 'The job has timed out.');
             }
         });
-        $this->app['events']->listen(Looping::class, function (Looping $event): void {
+        $queue = null;
+        $this->app['events']->listen(Looping::class, function (Looping $event) use (&$queue): void {
             $queue = $this->app['queue']->connection($event->connectionName);
             if ($queue instanceof Queue) {
                 $queue->expectQueues(...explode(',', (string) $event->queue));
+            }
+        });
+        $this->app['events']->listen(WorkerStopping::class, function () use (&$queue): void {
+            if ($queue instanceof Queue) {
+                $queue->client->close();
             }
         });
         $this->reportFatalErrors();

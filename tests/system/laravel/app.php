@@ -25,6 +25,9 @@ function hold(string $place): void
 function work(string $name): void
 {
     note("run $name");
+    if ($name === 'spawn') {
+        exec('(while [ -e hold-helper ]; do sleep 0.05; done) > /dev/null 2>&1 &');
+    }
     hold($name);
     clearstatcache();
     if (file_exists("broken-$name")) {

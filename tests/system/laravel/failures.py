@@ -6,7 +6,7 @@ import socket
 from cbtest import testing
 from cbtest.laravel import PATIENCE_S, WORK, application
 from cbtest.ports import free_address
-from cbtest.testing import check, equal
+from cbtest.testing import check, equal, until
 
 
 def failure_buries_and_blocks(options):
@@ -131,6 +131,15 @@ def a_failed_replacement_keeps_the_row(options):
         app.query("update failed_jobs set payload = json_remove(payload, '$.padding')")
         app.artisan("queue:retry", "all")
         equal((app.rows(), app.work()), ([], ["run good"]), "the rows and runs after the next retry")
+
+
+def an_invalid_row_changes_nothing(options):
+    with application(options) as app:
+        [job] = app.fail("a")
+        for change in "queue = 'jobs:high'", "queue = 'jobs', payload = payload || '}'":
+            app.query(f"update failed_jobs set {change}")
+            app.artisan("queue:retry", "all", fails=True)
+            equal((app.state(job), len(app.rows())), ("buried", 1), f"the job and its rows after {change}")
 
 
 def serve_retry(app, replies):
@@ -306,6 +315,14 @@ def a_timeout_buries(options):
         equal((app.state(job), len(app.rows())), ("buried", 1), "the job and its rows")
 
 
+def a_stopped_worker_returns_its_job(options):
+    """Although a program that the job has started still has the socket."""
+    with application(options) as app, app.holding("helper"), app.holding("spawn"):
+        [job] = app.push("new Task('spawn', timeout: 1, tries: 2)")
+        app.artisan(*WORK, fails=True)
+        until("the job is ready", 10, lambda: app.state(job) == "ready")
+
+
 def namespaces_need_read(options):
     full, limited = free_address(), free_address()
     listeners = ["--namespace", f"shop={full},may=put+work+read", "--namespace", f"shop={limited},may=put+work"]
@@ -327,4 +344,4 @@ if __name__ == "__main__":
                   only_buried_jobs_are_forgotten, reused_ids_are_left_alone,
                   racing_retries_run_once, a_slow_retry_keeps_the_next_failure, a_kick_overtakes_the_row,
                   a_refused_replacement_overtakes_the_worker, workers_outlive_their_connections, a_timeout_buries,
-                  namespaces_need_read])
+                  a_stopped_worker_returns_its_job, an_invalid_row_changes_nothing, namespaces_need_read])
