@@ -193,6 +193,18 @@ def a_log_fails_no_job(options):
                 equal(process.wait(30), 0, "the exit status")
 
 
+def lines_stay_whole_in_a_shared_pipe(options):
+    count, lines = 2000, ["o" * 199, "e" * 199]
+    script = f"for i in $(seq {count}); do echo {lines[0]}; echo {lines[1]} >&2; done"
+    shared = "sh", "-c", 'exec "$0" "$@" 2>&1'
+    with cluster(options, "lines") as (c, client), working(c, script, prefix=shared) as process:
+        client.put(b"x")
+        until("a deleted job", 30, lambda: client.stats()["cmd-delete"] == 1)  # both writers now wait for the pipe
+        process.terminate()
+        output = process.stdout.read().splitlines()
+        equal([output.count(line) for line in lines], [count] * 2, "the whole lines")
+
+
 def a_command_that_cannot_start_uses_no_try(options):
     with cluster(options, "start") as (c, client):
         keep(c, "t", "max-attempts=1", "dead-letter=failed")
@@ -279,5 +291,6 @@ def a_prompt_fails(options):
 if __name__ == "__main__":
     testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_stops_a_command_at_its_ttr,
                   it_leaves_no_process, a_failure_ends_its_helpers, background_work_outlives_a_success,
-                  a_log_fails_no_job, a_command_that_cannot_start_uses_no_try, a_job_that_kills_its_worker_is_buried,
+                  a_log_fails_no_job, lines_stay_whole_in_a_shared_pipe, a_command_that_cannot_start_uses_no_try,
+                  a_job_that_kills_its_worker_is_buried,
                   a_stop_lets_the_job_finish, only_a_later_stop_kills, a_command_can_signal, a_prompt_fails])

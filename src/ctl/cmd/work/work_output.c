@@ -1,6 +1,7 @@
 #include "ctl/cmd/work/work_output.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -15,7 +16,6 @@
 #define FULL_BYTES (16 * CB_MIB)
 /* A reader counts as blocked while one piece takes longer than this. */
 #define BLOCKED_NS (2 * CB_NS_PER_S)
-#define PIECE_BYTES (16 * CB_KIB)
 #define POLL_MS 10
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -42,7 +42,7 @@ void work_output_write_now(int fd, struct cb_span bytes)
 static void *run(void *stream)
 {
     struct stream *s = stream;
-    uint8_t piece[PIECE_BYTES];
+    uint8_t piece[PIPE_BUF]; /* both streams can share a pipe, which mixes longer writes */
     pthread_mutex_lock(&lock);
     for (;;) {
         while (cb_buf_len(&s->unwritten) == 0) {
@@ -51,6 +51,8 @@ static void *run(void *stream)
         size_t len = cb_min(cb_buf_len(&s->unwritten), sizeof(piece));
         size_t n_dropped = s->n_dropped;
         memcpy(piece, cb_buf_span(&s->unwritten).ptr, len);
+        const uint8_t *line_end = memrchr(piece, '\n', len);
+        len = line_end != NULL ? (size_t)(line_end - piece) + 1 : len;
         s->n_dropped = 0;
         s->writing_since_ns = cb_clock_boottime_ns(cb_clock_system());
         pthread_mutex_unlock(&lock);
