@@ -23,12 +23,13 @@
 #define NUMBER_TEXT(x) TEXT_OF(x)
 
 /* The exclusive mode needs no mapped file, which a full disk would turn into SIGBUS. Freed pages
- * are overwritten, because bodies hold personal data. */
+ * are overwritten, because bodies hold personal data. Each commit is synced, because a power failure
+ * can hit all members at once. */
 static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA page_size = 8192;"
                                "PRAGMA auto_vacuum = INCREMENTAL;"
                                "PRAGMA journal_mode = WAL;"
-                               "PRAGMA synchronous = NORMAL;"
+                               "PRAGMA synchronous = FULL;"
                                "PRAGMA wal_autocheckpoint = 256;"
                                "PRAGMA journal_size_limit = 2097152;"
                                "PRAGMA cache_size = -2048;"
