@@ -11,6 +11,7 @@
 #include "ctl/cli/ctl_text.h"
 
 #define UNIX_TIME_MIN 1000000000
+#define UNIX_TIME_END 10000000000 /* a longer number is milliseconds, or a date with a time */
 
 /* Returns the earlier or the later moment of a local time, which differ in an hour that repeats. */
 static time_t local_time(struct tm fields, bool is_end)
@@ -87,9 +88,9 @@ bool ctl_time_read(const char *text, bool is_end, uint64_t *ms, struct cb_buf *e
         return true;
     }
     uint64_t number = text[strspn(text, "0123456789")] == '\0' ? strtoull(text, NULL, 10) : 0;
-    if (number >= UNIX_TIME_MIN && number < CB_ID_MAX / 1000) {
+    if (number >= UNIX_TIME_MIN && number < UNIX_TIME_END) {
         *ms = number * 1000 + (is_end ? 999 : 0);
-    } else if (cb_duration_parse_ns(cb_span_str(text), &ago_ns)) {
+    } else if (number < UNIX_TIME_MIN && cb_duration_parse_ns(cb_span_str(text), &ago_ns)) {
         *ms = cb_max(cb_excess(cb_clock_wall_ns(cb_clock_system()), ago_ns) / CB_NS_PER_MS, 1);
     } else {
         cb_buf_append_str(error, "invalid time '");

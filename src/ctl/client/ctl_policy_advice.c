@@ -172,7 +172,8 @@ static void check_namespace(struct advice *a)
 {
     const struct cb_policy_value *target = get(a, CB_POLICY_DEAD_LETTER);
     struct cb_span ns = target != NULL ? cb_namespace_of(target->text) : CB_SPAN_NULL;
-    if (!cb_namespace_contains(ns, a->subject) && is_own(a, CB_POLICY_DEAD_LETTER)) {
+    bool is_inside = ctl_text_namespace_flag()[0] != '\0'; /* all names then get its prefix */
+    if (!is_inside && !cb_namespace_contains(ns, a->subject) && is_own(a, CB_POLICY_DEAD_LETTER)) {
         cb_buf_printf(warn(a, CB_POLICY_DEAD_LETTER),
                       " lets the clients of a namespace %.*s read and delete jobs from outside it; "
                       "if that namespace exists, use this tube only for '%.*s/*'\n",

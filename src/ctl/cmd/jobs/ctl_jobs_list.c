@@ -350,6 +350,9 @@ run_finished(struct cli *cli, const struct ctl_selection *s, const struct wire_j
         !ctl_time_read(o->until, true, &l.query.until_ms, &cli->error)) {
         return CLI_USAGE;
     }
+    if (l.query.until_ms != 0 && l.query.since_ms > l.query.until_ms) {
+        fputs("warning: --since is later than --until, so no job matches\n", stderr);
+    }
     if (s->condition != CB_CONDITION_NONE || o->backup != NULL || s->state != 0 ||
         query->min_age_ms != 0 || query->priority_below != 0 ||
         query->order == WIRE_ORDER_PRIORITY) {

@@ -67,7 +67,8 @@ static void impossible_times_are_refused(void **state)
 {
     (void)state;
     static const char *const texts[] = {
-        "", "2026-02-30", "2026-03-01 25:00", "2026-03-01 01:00 x", "1969-01-01", "tomorrow"};
+        "",           "2026-02-30", "2026-03-01 25:00", "2026-03-01 01:00 x",
+        "1969-01-01", "tomorrow",   "1772323200000",    "202603011430"};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         assert_int_equal(read_ms(texts[i], false), 0);
     }
