@@ -152,7 +152,7 @@ static void take_call(struct history *h, const struct jsm *m)
     for (uint32_t i = 0; i < q->query.n_ids; i++) {
         struct jsm_job_view job;
         q->exists[i] = jsm_read_job(m, q->query.ids[i], &job);
-        q->is_letter[i] = q->exists[i] && jsm_namespace_has_letter(m, cb_span_str(q->ns), &job);
+        q->is_letter[i] = q->exists[i] && jsm_namespace_has_letter(cb_span_str(q->ns), &job);
         q->is_outside[i] = q->exists[i] && !q->is_letter[i] &&
                            !cb_namespace_contains(cb_span_str(q->ns), job.tube);
         q->created_ms[i] = q->exists[i] ? history_created_ms(jsm_stamp_ns(m) - job.age_ns) : 0;

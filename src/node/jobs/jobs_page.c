@@ -365,15 +365,27 @@ static struct cb_span take_text(struct jobs_page *p, struct cb_span text)
     return text.len > 0 ? cb_span(cb_memdup(text.ptr, text.len), text.len) : CB_SPAN_NULL;
 }
 
-/* Hides what has happened to a dead letter in its new tube, except that it cannot be changed now. */
+/* Hides what has happened to a dead letter in its new tube, except that it is reserved. Counters
+ * such as `reserves` are totals of both tubes, which the state does not separate. */
 static struct jsm_job_view as_seen_from_origin(struct jsm_job_view job)
 {
+    if (job.cause != job.failure || job.attempts != job.extras.attempts_before) {
+        job.cause = job.failure;
+        job.cause_ago_ns = JSM_NEVER;
+        job.attempts = job.extras.attempts_before;
+    }
     job.tube = job.origin;
     job.state = job.state == CB_STATE_RESERVED ? job.state : CB_STATE_READY;
     job.condition = CB_CONDITION_FAILED;
     job.left_ns = 0;
     job.holder = job.holder_proxy = CB_SPAN_NULL;
     return job;
+}
+
+/* A team's dead letter must be selected by the state that the team sees, not by the stored one. */
+static bool checks_state_itself(const struct jobs_page *p, const struct wire_job_query *q)
+{
+    return p->ns.len > 0 && q->condition == CB_CONDITION_FAILED && q->state != 0 && q->id == 0;
 }
 
 static bool add_job(void *data, const struct jsm_job_view *job)
@@ -383,12 +395,13 @@ static bool add_job(void *data, const struct jsm_job_view *job)
     struct jobs_page *p = f->page;
     struct jsm_job_view letter;
     if ((q->id != 0 || q->condition == CB_CONDITION_FAILED) &&
-        jsm_namespace_has_letter(f->reading->machine, p->ns, job)) {
+        jsm_namespace_has_letter(p->ns, job)) {
         letter = as_seen_from_origin(*job);
         job = &letter;
     }
     if (!cb_namespace_contains(p->ns, job->tube) || age_ms(f->reading, job) < q->min_age_ms ||
-        (q->priority_below != 0 && job->pri >= q->priority_below)) {
+        (q->priority_below != 0 && job->pri >= q->priority_below) ||
+        (checks_state_itself(p, q) && job->state != q->state)) {
         return true;
     }
     size_t body_len = job->body.len < q->body_bytes ? job->body.len : q->body_bytes;
@@ -447,7 +460,8 @@ bool jobs_page_fill(struct jobs_page *p,
     }
     const struct jsm_listing listing = {
         .tube = cb_span_str(q->tube),
-        .states = q->state != 0 ? JSM_STATE_BIT(q->state) : JSM_STATES_ALL,
+        .states =
+            q->state != 0 && !checks_state_itself(p, q) ? JSM_STATE_BIT(q->state) : JSM_STATES_ALL,
         .condition = (enum cb_condition)q->condition,
         .order = (enum jsm_order)q->order,
         .from = q->from,

@@ -190,13 +190,11 @@ const struct jsm_namespace *jsm_namespace_find(const struct jsm *m, struct cb_sp
     return first != NULL ? first->ns : NULL;
 }
 
-bool jsm_namespace_has_letter(const struct jsm *m,
-                              struct cb_span ns,
-                              const struct jsm_job_view *job)
+/* A team's bundle works before any client has opened its namespace, so only the name decides. */
+bool jsm_namespace_has_letter(struct cb_span ns, const struct jsm_job_view *job)
 {
-    struct cb_span other = cb_namespace_of(job->tube);
-    return !cb_namespace_contains(ns, job->tube) && cb_namespace_contains(ns, job->origin) &&
-           (other.len == 0 || jsm_namespace_find(m, other) == NULL);
+    return ns.len > 0 && cb_namespace_contains(ns, job->origin) &&
+           cb_namespace_of(job->tube).len == 0;
 }
 
 uint32_t jsm_namespace_tube_count(const struct jsm_namespace *ns)
