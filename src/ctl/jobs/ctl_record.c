@@ -43,6 +43,11 @@ struct cb_span ctl_record_error(const struct wire_record *r, uint64_t reserves)
 {
     const struct wire_step *error = wire_record_find(r, CB_STEP_ERROR);
     const struct wire_step *redrive = wire_record_find(r, CB_STEP_REDRIVEN);
+    const struct wire_step *last = r->n_steps > 0 ? &r->steps[r->n_steps - 1] : NULL;
+    /* A team's record stops where the job left its namespace, but `reserves` keeps counting. */
+    if (last != NULL && last->kind == CB_STEP_DEAD_LETTERED && last->text.len == 0) {
+        reserves = last->attempt;
+    }
     bool is_current =
         error != NULL && error->attempt == reserves && (redrive == NULL || redrive < error);
     return is_current ? error->text : CB_SPAN_NULL;

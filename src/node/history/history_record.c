@@ -1,6 +1,7 @@
 #include "node/history/history_record.h"
 
 #include "common/base/cb_math.h"
+#include "common/base/cb_namespace.h"
 
 /* Only the latest error texts stay whole. */
 #define WHOLE_ERRORS 4
@@ -83,6 +84,15 @@ static void describe_job(struct history_record *r, const struct history_item *e)
     r->share = e->share;
 }
 
+/* Returns true if a redrive brings error texts from outside into a namespace. Without `keep`, the
+ * record lacks the job's move, by which a query would hide them from the team. */
+static bool imports_errors(const struct history_record *r, const struct history_item *e)
+{
+    struct cb_span ns = cb_namespace_of(history_item_text(e, HISTORY_TUBE));
+    return e->step == CB_STEP_REDRIVEN && r->kept_in.len == 0 &&
+           !cb_namespace_contains(ns, r->fields.tube);
+}
+
 void history_record_apply(struct history_record *r, const struct history_item *event)
 {
     struct wire_record *f = &r->fields;
@@ -90,6 +100,9 @@ void history_record_apply(struct history_record *r, const struct history_item *e
     if (!has_job && event->step == CB_STEP_ERROR) {
         add_late_error(f, event);
         return;
+    }
+    if (imports_errors(r, event)) {
+        history_record_clear(r);
     }
     if (has_job) {
         describe_job(r, event);
