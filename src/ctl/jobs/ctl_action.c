@@ -90,7 +90,10 @@ static void choose(void *data, const struct wire_job_row *job)
     const struct listing *l = data;
     const struct ctl_selection *s = l->selection;
     struct ctl_action *a = l->action;
-    if (a->origin != NULL && !cb_span_eq(job->origin, cb_span_str(a->origin))) {
+    /* A team sees a dead letter that has left its namespace in its origin, and cannot bury it. */
+    bool has_left = l->is_in_namespace && job->origin.len > 0 && cb_span_eq(job->origin, job->tube);
+    if ((a->origin != NULL && !cb_span_eq(job->origin, cb_span_str(a->origin))) ||
+        (has_left && a->op == CB_OP_JOB_BURY)) {
         return;
     }
     if (can_change(a->op, job)) {
