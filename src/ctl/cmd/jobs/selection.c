@@ -63,6 +63,12 @@ bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s)
                 " job%s without a group, which --group cannot select; use --where PATH=VALUE.\n",
                 s->tube, n, ctl_text_plural(n));
     }
+    if (s->filter.group != NULL && s->condition == CB_CONDITION_FAILED) {
+        fprintf(stderr,
+                "Note: --group does not select the dead letters that have left %s; use --where "
+                "PATH=VALUE.\n",
+                s->tube);
+    }
     const struct ctl_coverage *coverage =
         q->history != NULL ? ctl_history_coverage(q->history) : NULL;
     if (q->unsearched > 0) {
