@@ -1,17 +1,15 @@
-/* Proves that pages miss no tube while others end, that they wait for bodies on the disk, and
- * that a query out of range is refused. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
+/* Proves that pages miss no tube while others end, that they wait for bodies on the disk, what
+ * they show of namespaces, and that a query out of range is refused. */
+#include "unit/node/jsm/policy_rig.h"
+
 #include <stdio.h>
 
-#include <cmocka.h>
-
+#include "common/base/cb_caps.h"
 #include "ctl/jobs/ctl_tubes.h"
+#include "node/jobs/jobs_namespaces.h"
 #include "node/jobs/jobs_page.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
-#include "support/jsm_script.h"
 #include "support/jsm_store.h"
 
 #define LONG "0123456789012345678901234567890123456789012345678901234567890123456789"
@@ -83,6 +81,114 @@ static void a_tube_stays_listed_while_its_runs_are_recent(void **state)
     assert_int_equal(rows_and_runs(s, all), 100);
     jsm_script_destroy(s);
 }
+
+static void a_tube_has_the_bytes_of_its_jobs_in_all_states(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct ctl_tubes tubes = {0};
+    jsm_script_run(s, "c1> put 0 0 60 x; c1> use a; c1> put 0 0 60 22; c1> put 0 9 60 4444\n"
+                      "c1> put 0 0 60 88888888; c1> reserve-job 4; c1> put 0 0 60 x; c1> delete 5");
+    assert_int_equal(add_page(&tubes, s, 0), 0);
+    ctl_tubes_join_pages(&tubes);
+    assert_int_equal(ctl_tubes_find(&tubes, cb_span_str("a"))->bytes, 14);
+    assert_int_equal(ctl_tubes_find(&tubes, cb_span_str("default"))->bytes, 1);
+    ctl_tubes_fini(&tubes);
+    jsm_script_destroy(s);
+}
+
+/* ---- namespaces ---- */
+
+/* Returns the number of jobs that the namespace shop sees, and checks that each appears as it was
+ * when it left shop/a. */
+static uint32_t letters_of_shop(struct jsm_script *s, struct wire_job_query q)
+{
+    const struct proposer_reading now = {.machine = jsm_script_machine(s)};
+    struct jobs_page page = {.ns = cb_span_str("shop")};
+    assert_true(jobs_page_fill(&page, &now, &q));
+    uint32_t n = page.rows.n_jobs;
+    for (const struct wire_job_row *job = page.rows.jobs; n > 0 && job < page.rows.jobs + n;
+         job++) {
+        assert_true(cb_span_eq(job->tube, cb_span_str("a")));
+        assert_int_equal(job->state, CB_STATE_READY);
+        assert_int_equal(job->cause, CB_FAILURE_RELEASE);
+    }
+    jobs_page_fini(&page);
+    return n;
+}
+
+static void a_team_sees_its_dead_letters_in_their_origin(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    const uint32_t failed = CB_CONDITION_FAILED;
+    jsm_script_run(s, "level 7; c1> namespace shop");
+    set_two(s, POLICY_OF("blog/*", KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("dead")),
+            POLICY_OF("shop/*", KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("dead")));
+    jsm_script_run(s, "c3> use shop/a; c3> put 0 0 60 x; c3> reserve-job 1; c3> release 1 0 0\n"
+                      "c3> put 0 0 60 x; c3> reserve-job 2; c3> release 2 0 0\n"
+                      "c3> reserve-job 2; c3> bury 2 0\n"
+                      "c3> use blog/a; c3> put 0 0 60 x; c3> reserve-job 3; c3> release 3 0 0");
+    set(s, POLICY_OF("shop/a", KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("blog/dead")));
+    jsm_script_run(s, "c3> use shop/a; c3> put 0 0 60 x; c3> reserve-job 4; c3> release 4 0 0\n"
+                      "tube dead ready=2 buried=1; tube blog/dead ready=1");
+    for (uint64_t id = 1; id <= 4; id++) {
+        assert_int_equal(letters_of_shop(s, (struct wire_job_query){.id = id}), id <= 2);
+    }
+    assert_int_equal(letters_of_shop(s, (struct wire_job_query){.tube = "shop/a"}), 0);
+    struct wire_job_query queries[] = {{.condition = failed},
+                                       {.tube = "shop/a", .condition = failed}};
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(letters_of_shop(s, queries[i]), 2);
+        queries[i].state = CB_STATE_READY;
+        assert_int_equal(letters_of_shop(s, queries[i]), 2);
+        queries[i].state = CB_STATE_BURIED;
+        assert_int_equal(letters_of_shop(s, queries[i]), 0);
+    }
+    jsm_script_destroy(s);
+}
+
+static bool lists_shop(struct jsm_script *s, const char *only)
+{
+    struct wire_namespace_page page = {0};
+    struct cb_buf bytes = CB_BUF_NULL;
+    bool is_listed = false;
+    jobs_page_of_namespaces(jsm_script_machine(s), cb_span_str(only), &bytes);
+    assert_int_equal(wire_namespace_page_decode(&page, cb_buf_span(&bytes)), WIRE_OK);
+    for (uint32_t i = 0; i < page.n_namespaces; i++) {
+        is_listed |= cb_span_eq(page.namespaces[i].name, cb_span_str("shop"));
+    }
+    wire_namespace_page_fini(&page);
+    cb_buf_fini(&bytes);
+    return is_listed;
+}
+
+static void a_namespace_without_jobs_clients_or_settings_is_omitted(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct cb_caps caps = {.ns = cb_span_str("shop"), .jobs = 5};
+    jsm_script_run(s, "level 7; c1> namespace shop; c1> use shop/default; c1> watch shop/default");
+    assert_true(lists_shop(s, ""));
+    jsm_script_run(s, "c1> put 0 0 60 x; c1> close");
+    assert_true(lists_shop(s, ""));
+    jsm_script_run(s, "c2> delete 1");
+    assert_false(lists_shop(s, ""));
+    assert_true(lists_shop(s, "shop"));
+
+    set(s, POLICY_OF("shop/a", KEY(MAX_ATTEMPTS) = N(1)));
+    assert_true(lists_shop(s, ""));
+    set(s, POLICY_OF("*", KEY(MAX_ATTEMPTS) = N(1)));
+    assert_false(lists_shop(s, ""));
+    (void)operate(s, cb_caps_command(&caps, CB_CAPS_JOBS));
+    assert_true(lists_shop(s, ""));
+    caps.jobs = 0;
+    (void)operate(s, cb_caps_command(&caps, CB_CAPS_JOBS));
+    assert_false(lists_shop(s, ""));
+    jsm_script_destroy(s);
+}
+
+/* ---- bodies, schedules and queries ---- */
 
 static enum proposer_body
 from_disk(void *has_come, const struct proposer_body_ask *ask, struct cb_span *out)
@@ -184,6 +290,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_tube_that_ends_between_pages_hides_no_other),
         cmocka_unit_test(a_tube_stays_listed_while_its_runs_are_recent),
+        cmocka_unit_test(a_tube_has_the_bytes_of_its_jobs_in_all_states),
+        cmocka_unit_test(a_team_sees_its_dead_letters_in_their_origin),
+        cmocka_unit_test(a_namespace_without_jobs_clients_or_settings_is_omitted),
         cmocka_unit_test(a_page_waits_for_bodies_without_the_machine),
         cmocka_unit_test(a_page_of_schedules_begins_at_the_name_that_its_reader_sees),
         cmocka_unit_test(queries_out_of_range_are_refused),

@@ -6,6 +6,7 @@
 
 #include "node/jsm/index/idset.h"
 #include "node/jsm/jsm_activity.h"
+#include "node/jsm/jsm_workers.h"
 
 #define SYMFONY "{\"body\":\"Stamp\\\\RedeliveryStamp"
 
@@ -109,6 +110,62 @@ static void figures_outlive_an_empty_tube_and_then_age(void **state)
     jsm_script_destroy(s);
 }
 
+static void a_release_that_does_not_count_is_a_failure_after_an_error_text(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    jsm_script_run(s, "level 7");
+    set(s, POLICY(KEY(MAX_ATTEMPTS) = N(1), KEY(COUNT_RELEASES) = N(1)));
+    jsm_script_run(s, "c1> put 0 0 60 a; c1> reserve; c1> release 1 0 0");
+    assert_int_equal(activity_of(s, "default", 0).failures, 0);
+    jsm_script_run(s, "c1> reserve; c1> error 1 boom; c1> release 1 0 5; +1");
+    assert_int_equal(activity_of(s, "default", 0).failures, 1);
+    jsm_script_run(s, "job 1 state=delayed attempts=0");
+    expect(s, 1, CB_CONDITION_NONE, CB_CAUSE_POSTPONED, 1);
+
+    /* The text of an earlier run, of another connection or of another job does not count. */
+    jsm_script_run(s, "+4; c1> reserve; c1> release 1 0 0\n"
+                      "c1> reserve; c2> error 1 boom; c1> release 1 0 0\n"
+                      "c1> put 0 0 60 b; c1> reserve; c1> reserve; c1> error 2 boom\n"
+                      "c1> release 1 0 0");
+    assert_int_equal(activity_of(s, "default", 0).runs, 5);
+    assert_int_equal(activity_of(s, "default", 0).failures, 1);
+    jsm_script_destroy(s);
+}
+
+static bool count_worker(void *n, const struct jsm_worker_view *worker)
+{
+    (void)worker;
+    ++*(unsigned *)n;
+    return true;
+}
+
+static unsigned workers_of(struct jsm_script *s, const char *tube)
+{
+    unsigned n = 0;
+    struct jsm_worker_listing l = {
+        .tube = cb_span_str(tube), .steps = 100, .visit = count_worker, .data = &n};
+    jsm_list_workers(jsm_script_machine(s), &l);
+    return n;
+}
+
+/* Laravel watches one queue at a time, so its workers rarely watch a tube when it is listed. */
+static void a_tube_lists_the_workers_that_have_lately_served_it(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    jsm_script_run(s, "c1> use a; c1> put 0 0 60 x; c1> use default; c3> reserve\n"
+                      "c2> watch a; c2> reserve; c2> delete 1; c2> ignore a; tube a -");
+    assert_int_equal(workers_of(s, "a"), 1);
+    assert_int_equal(workers_of(s, "b"), 0);
+    jsm_script_run(s, "+600");
+    assert_int_equal(workers_of(s, "a"), 1);
+    jsm_script_run(s, "+1");
+    assert_int_equal(workers_of(s, "a"), 0);
+    assert_int_equal(workers_of(s, "default"), 2);
+    jsm_script_destroy(s);
+}
+
 static uint64_t run_in_new_tube(struct jsm_script *s, unsigned id)
 {
     char line[200];
@@ -156,6 +213,8 @@ int main(void)
         cmocka_unit_test(failures_need_no_policy),
         cmocka_unit_test(policies_decide_what_a_failure_is),
         cmocka_unit_test(figures_outlive_an_empty_tube_and_then_age),
+        cmocka_unit_test(a_release_that_does_not_count_is_a_failure_after_an_error_text),
+        cmocka_unit_test(a_tube_lists_the_workers_that_have_lately_served_it),
         cmocka_unit_test(at_the_limit_only_idle_tubes_give_way),
         cmocka_unit_test(the_index_spans_all_ids),
     };
