@@ -4,6 +4,7 @@ import http.client
 import json
 import socket
 import subprocess
+import urllib.parse
 
 from cbtest.testing import check, equal, until
 
@@ -59,6 +60,16 @@ class Visitor:
         response = self.send("POST", "login", json.dumps({"user": user, "password": password}).encode()).getresponse()
         self.headers["Cookie"] = response.getheader("Set-Cookie", "").split(";")[0]
         return response.status
+
+
+def call(url, method, route, status=200, **query):
+    """Requests a route below the URL that `tool.dashboard()` yields. Returns the JSON, or the text of an error."""
+    parts = urllib.parse.urlsplit(url)
+    path = f"{parts.path[1:]}{route}?{urllib.parse.urlencode(query, quote_via=urllib.parse.quote)}"
+    response = Visitor(parts.netloc).send(method, path).getresponse()
+    body = response.read().decode()
+    equal(response.status, status, f"the status of {route} {query} ({body[:200]})")
+    return json.loads(body) if status == 200 else body
 
 
 def logged_in(address, user):

@@ -9,11 +9,11 @@ import urllib.request
 
 import grpc
 
-from cbtest import ROOT, rpc, testing
+from cbtest import ROOT, dashboard, rpc, testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import DIRECT, Cluster
 from cbtest.ports import free_address
-from cbtest.testing import check, equal
+from cbtest.testing import check, equal, until
 
 SECRET = "secret"  # in every name, body and error of the neighbor
 WHOLE = None  # it concerns the whole cluster, and is refused
@@ -89,7 +89,10 @@ OPERATIONS = {
 VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE_CAPS": {10: "shop"}}
 TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
-          "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job"}
+          "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job",
+          "unfinished"}
+OUTSIDE = f"{SECRET}-letters"  # the operator's dead-letter tube
+TAILS_MAX = 32  # JOBS_READERS_MAX
 
 
 def fill_neighbor(c, worker):
@@ -223,5 +226,121 @@ def nothing_of_the_neighbor(options):
             equal(neighbor(c, worker, ids), before, "the neighbor")
 
 
+@contextlib.contextmanager
+def two_teams(options, name):
+    """Yields a cluster, and the tools of the teams shop and blog."""
+    listeners = {team: free_address() for team in ("shop", "blog")}
+    args = [word for team, address in listeners.items() for word in ("--namespace", f"{team}={address}")]
+    with Cluster(options, name, nodes=1, tls=True, proxy_args=args) as c:
+        for team in listeners:
+            c.tool("tubes", "--namespace", team, "--timeout", "30s", c.via_nodes)  # waits for feature level 7
+            c.tool("cluster", "bundle", "--dir", c.tls.ca, "team", team, "--namespace", team)
+        yield c, *(c.tool.using("--proxy", address, COOLBEANS_IDENTITY=c.tls.bundle(team))
+                   for team, address in listeners.items())
+
+
+def fail(worker, job, error, end):
+    worker.reserve_job(job)
+    worker.use("coolbeans.errors")
+    worker.put(f"error {job} {error}".encode())
+    end(job)
+
+
+def dead_letters_of(worker, team):
+    """Returns the ids of six dead letters. The first has failed again in its new tube, and is buried there."""
+    worker.use(f"{team}/mail")
+    jobs = [worker.put(f"letter {i} of {team}".encode()) for i in range(6)]
+    for job in jobs:
+        fail(worker, job, f"error of {team}", worker.release)
+    fail(worker, jobs[0], SECRET, worker.bury)
+    return jobs
+
+
+def failed(tool, *words):
+    return [job["id"] for job in tool.json("jobs", "--failed", *words)["jobs"]]
+
+
+def sees_only_its_letters(tool, url, name, own, foreign):
+    for words in (), ("mail",), ("--state", "ready"):
+        equal(failed(tool, *words), own, f"the failed jobs of {name} with {words}")
+    equal(failed(tool, "--state", "buried") + failed(tool, "--grep", SECRET), [], "what happened outside")
+    rows = tool.json("jobs", "--failed")["jobs"] + [tool.json("show", own[0])]
+    equal({(j["tube"], j["state"], j["failure"]["cause"], j["failure"]["attempts"]) for j in rows},
+          {("mail", "ready", "release", 1)}, "the dead letters")
+    equal(tool.json("jobs", "mail")["jobs"], [], "the jobs of their origin")
+    texts = [tool(*words.split(), *form, code=(0, 1)).output for form in ((), ("--json",))
+             for words in ("jobs --failed", "jobs --finished", "tubes", "policy show mail", f"show {own[0]}",
+                           f"show {foreign[0]}", f"kick {own[0]}", f"bury {own[1]}")]
+    texts += [str(dashboard.call(url, "GET", route, id=own[0], condition="failed"))
+              for route in ("job", "jobs", "failures", "overview")]
+    for text in texts:
+        check(SECRET not in text and set(re.findall(r"(?:error|letter \d) of (\w+)", text)) <= {name},
+              f"{name} sees: {text}")
+    tool("show", foreign[0], code=1)
+
+
+def dead_letters_in_one_outside_tube(options, keep="none"):
+    with two_teams(options, "letters") as (c, shop, blog), c.client() as worker:
+        c.tool("policy", "set", OUTSIDE, "dead-letter=none", "max-attempts=none")
+        c.tool("policy", "set", "*", "max-attempts=1", f"dead-letter={OUTSIDE}", f"keep={keep}")
+        jobs = {name: dead_letters_of(worker, name) for name in ("shop", "blog")}
+        worker.watch_only(["shop/mail", "blog/mail"])
+        until("the history has the last error", 30, lambda: len(failed(c.tool, "--grep", SECRET)) == 2)
+
+        def places(ids):
+            return [(stats["tube"], stats["state"]) for stats in map(worker.stats_job, ids)]
+
+        for name, other, tool in ("shop", "blog", shop), ("blog", "shop", blog):
+            own, foreign = jobs[name], jobs[other]
+            before = places(own + foreign)
+            with tool.dashboard() as url:
+                sees_only_its_letters(tool, url, name, own, foreign)
+                # Without `keep`, nothing records which of a job's error texts came before its move.
+                equal(failed(tool, "--grep", f"error of {name}"), own[keep == "none":], "a search for its own errors")
+                for words in "clear mail --yes", "redrive mail", "kick mail --failed", "bury mail --failed":
+                    equal(set(tool.json(*words.split()).values()), {0}, words)
+                for words in f"delete {foreign[0]}", f"clear {OUTSIDE} --failed --yes", f"redrive {OUTSIDE} --failed":
+                    tool(*words.split(), code=1)
+                dashboard.call(url, "POST", "redrive-job", status=502, id=foreign[0])
+                equal(places(own + foreign), before, "the jobs after commands that must not reach them")
+
+                tool("delete", own[5])
+                dashboard.call(url, "POST", "redrive-job", id=own[4])
+            equal(tool.json("clear", "mail", "--failed", "--grep", "letter 3", "--yes"), {"deleted": 1}, "clear")
+            equal(tool.json("redrive", "mail", "--failed"), {"redriven": 3}, "redrive")
+            equal([job["id"] for job in tool.json("jobs", "mail")["jobs"]], own[:3] + own[4:5], "the redriven jobs")
+            check(SECRET not in tool.text("show", own[0]), "a redriven job shows what happened outside")
+            equal(places(foreign), before[len(own):], "the other team's jobs")
+            jobs[name] = own[:3]
+
+
+def dead_letters_with_a_history(options):
+    dead_letters_in_one_outside_tube(options, keep="1h")
+
+
+def tails_leave_room(options):
+    with two_teams(options, "tails") as (c, shop, blog), contextlib.ExitStack() as stack:
+        def open_tails(bundle, most):
+            """Returns how many tails the node accepts. They stay open."""
+            channel = stack.enter_context(grpc.secure_channel(c.grpc["n1"], c.tls.credentials(bundle), rpc.OPTIONS))
+            for n in range(most):
+                tails.append(channel.unary_stream("/coolbeans.v1.Jobs/Tail")(rpc.field(2, b"mail"), timeout=120))
+                try:
+                    next(tails[-1])
+                except grpc.RpcError as error:
+                    equal(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED, "the refusal")
+                    return n
+            return most
+
+        tails = []  # gRPC cancels a call that is no longer referenced
+        counts = [open_tails(bundle, TAILS_MAX + 1) for bundle in ("shop", "blog", "admin")]
+        check(all(counts) and sum(counts) == TAILS_MAX, f"the tails of two teams and the operator: {counts}")
+        for tool in shop, blog, c.tool.using(c.via_proxy):
+            job = tool.json("put", "mail", "x")["id"]
+            equal([row["id"] for row in tool.json("jobs", "mail")["jobs"]], [job], "a list")
+            equal(tool.json("clear", "mail", "--yes"), {"deleted": 1}, "a change")
+
+
 if __name__ == "__main__":
-    testing.main([nothing_of_the_neighbor])
+    testing.main([nothing_of_the_neighbor, dead_letters_in_one_outside_tube, dead_letters_with_a_history,
+                  tails_leave_room])
