@@ -3,7 +3,6 @@ after a failover or a restart. The tool lists every worker."""
 
 import contextlib
 import pathlib
-import shlex
 import time
 
 from cbtest import ROOT, releases, testing
@@ -131,8 +130,8 @@ def shared_dead_letters(options):
             client.reserve_job(jobs[-1])
             client.release(jobs[-1], delay=delay)
         check("3 dead letters and 1 retrying" in tool("clear", "dead", code=(1, 2)).stderr, "clear hides the failures")
-        advice = tool("redrive", "a").stderr.split("run: coolbeans ")[1].splitlines()[0]
-        tool(*shlex.split(advice))
+        check("--failed" in tool("redrive", "a").stderr, "no advice for the dead letters that have left the tube")
+        tool("redrive", "a", "--failed")
         tool("redrive", "dead", "--origin", "", code=2)
         equal([client.stats_job(job)["tube"] for job in jobs], ["a", "dead", "a", "dead"], "the jobs' tubes")
 
