@@ -138,8 +138,8 @@ static bool decoded_contains(struct cb_span body, const char *text)
            ctl_body_contains(ctl_payload_span(&error), text);
 }
 
-/* Sets `out` to the start of a JSON text up to its last comma, and closes the brackets that are open
- * there. Returns the length without these. */
+/* Sets `out` to the start of a JSON text up to its last comma, and closes the brackets that are
+ * open there. Returns the length without these. */
 static size_t close_json(struct cb_span start, struct cb_buf *out)
 {
     struct cb_buf open = CB_BUF_NULL, open_at_comma = CB_BUF_NULL;

@@ -11,8 +11,8 @@ struct jsm_namespace;
 
 /* Returns NULL unless the namespace was opened. The functions below treat NULL as empty. */
 const struct jsm_namespace *jsm_namespace_find(const struct jsm *m, struct cb_span name);
-/* Returns true for a dead letter of the namespace in a tube that belongs to no namespace. A team sees
- * it in its origin, but only by its id and among the failed jobs. */
+/* Returns true for a dead letter of the namespace in a tube that belongs to no namespace. A team
+ * sees it in its origin, but only by its id and among the failed jobs. */
 bool jsm_namespace_has_letter(struct cb_span ns, const struct jsm_job_view *job);
 uint32_t jsm_namespace_tube_count(const struct jsm_namespace *ns);
 /* Returns the full name of a tube. The first is the namespace's `default`. */

@@ -210,8 +210,8 @@ static void add_unfinished(void *data, const struct wire_job_row *job)
     }
 }
 
-/* Only failed and retrying jobs can be listed across tubes, so this searches one tube after another,
- * in the order of their names. `filter` and `from` say where it continues. */
+/* Only failed and retrying jobs can be listed across tubes, so this searches one tube after
+ * another, in the order of their names. It continues at `filter` and `from`. */
 json_t *dashboard_get_unfinished(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_tubes tubes = {0};

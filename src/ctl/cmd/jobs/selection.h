@@ -27,7 +27,8 @@ struct selection_options {
     {CLI_OPTION(type, selection.where, "where", LIST, "PATH=VALUE"), \
      .help = "only jobs whose JSON body has exactly this value; can be repeated"}, \
     {CLI_OPTION(type, selection.grep, "grep", STRING, "TEXT"), \
-     .help = "only jobs with TEXT in their body, or with --failed or --retrying in their error text"}
+     .help = "only jobs with TEXT in their body, or with --failed or --retrying in their " \
+             "error text"}
 /* clang-format on */
 
 /* Returns true if an option other than --state is given. Only the nodes can evaluate those. */
