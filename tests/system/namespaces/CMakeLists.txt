@@ -5,5 +5,7 @@ cb_system_test(stored short)
 cb_system_test(caps short)
 cb_system_test(loads e2e RELEASES 2a020ae0)
 cb_system_test(old_release e2e RELEASES 2f245bae)
-cb_system_test(confined short)
+cb_system_test(confined short ARGS nothing_of_the_neighbor tails_leave_room)
+cb_system_test(confined_letters e2e SCRIPT confined.py
+  ARGS dead_letters_in_one_outside_tube dead_letters_with_a_history)
 cb_system_test(teams e2e RELEASES 2a020ae0)
