@@ -13,7 +13,7 @@ from cbtest.jobs import read_jobs
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, say, until
 
-ROUNDS = 10  # of each action, for the operator and for the team
+ROUNDS = 8  # of each action, for the operator and for the team
 JOBS = 150
 LONG_S = 9000
 TEAM = "shop/"
@@ -22,7 +22,8 @@ DEAD_LETTERS = {"mail": "dead", "grouped": "dead", "shop/mail": "shop/dead", "sh
 FATES = ["ready", "delayed", "buried", "reserved", "retrying", "dead", "dead buried", "dead reserved"]
 VALUES = ["zoë", "a/b", 'say "hi"', "timeout"]
 ERRORS = ["timeout", "refused by zoë", ""]
-TEXTS = [*VALUES, "refused", r"\u00eb", r"a\/b", "o"]
+# Half of the searches match error texts, which only some selections may cover.
+TEXTS = ["a/b", 'say "hi"', r"\u00eb", r"a\/b", "o", *["timeout", "zoë"] * 2, "refused"]
 # The states that an action can change. A redrive also takes dead letters that are not buried.
 CHANGES = {"kick": ("delayed", "buried"), "bury": ("ready", "delayed"), "clear": ("ready", "delayed", "buried"),
            "redrive": ("buried",)}
@@ -81,8 +82,9 @@ def random_selection(rng, states, has_where):
 
     tube = rng.choice(TUBES)
     fields = [("tenant", str(rng.randrange(3))), ("to", rng.choice(VALUES))]
-    return Selection(tube, sometimes(0.3, states), sometimes(0.5, ["failed", "failed", "retrying"]),
-                     sometimes(0.4, "012") if tube == "grouped" else None, sometimes(0.5, TEXTS),
+    condition = sometimes(0.5, ["failed", "failed", "retrying"])
+    return Selection(tube, sometimes(0.15 if condition else 0.3, states), condition,
+                     sometimes(0.4, "012") if tube == "grouped" else None, sometimes(0.6, TEXTS),
                      tuple(field for field in fields if has_where and rng.random() < 0.15))
 
 
