@@ -223,6 +223,11 @@ bool ctl_leader_has_refused(const struct ctl_leader *l)
     return is_final(l->node.code);
 }
 
+bool ctl_leader_has_resent(const struct ctl_leader *l)
+{
+    return l->n_tried > 0;
+}
+
 uint64_t ctl_leader_cluster(const struct ctl_leader *l)
 {
     return l->cluster;

@@ -2,11 +2,13 @@
 
 #include <inttypes.h>
 
+#include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
+#include "ctl/client/ctl_policies.h"
 
 _Static_assert(CTL_BATCH_MAX <= CB_OPERATIONS_MAX, "a batch is one call");
 _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
@@ -16,7 +18,7 @@ _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
 
 struct entry {
     uint64_t id, place;
-    uint32_t kicks;
+    uint32_t kicks, body_hash;
     uint32_t tube;  /* the offset of its name in `tubes` */
     uint32_t state; /* that it must still have; 0: any that the operation can change */
 };
@@ -71,6 +73,7 @@ add(struct ctl_action *a, const struct wire_job_row *job, const char *tube, bool
     const struct entry e = {.id = job->id,
                             .place = is_reversed ? UINT64_MAX - job->place : job->place,
                             .kicks = (uint32_t)job->kicks,
+                            .body_hash = (uint32_t)cb_hash(job->body.ptr, job->body.len),
                             .tube = add_tube(a, job->tube.len > 0 ? job->tube : cb_span_str(tube)),
                             .state = keeps_state ? (uint32_t)job->state : 0};
     cb_buf_append(&a->jobs, &e, sizeof(e));
@@ -118,14 +121,21 @@ static int by_tube(const void *a, const void *b)
     return x->tube != y->tube ? (x->tube > y->tube) - (x->tube < y->tube) : by_place(a, b);
 }
 
-static bool
-is_possible(const struct ctl_action *a, struct ctl_queue *q, const struct ctl_selection *s)
+static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_selection *s)
 {
     if (s->state == CB_STATE_RESERVED && a->op == CB_OP_JOB_DELETE) {
         cb_buf_append_str(
             q->error,
             "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
         return false;
+    }
+    if (a->op == CB_OP_JOB_DELETE && ctl_filter_needs_bodies(&s->filter)) {
+        struct ctl_policies all = {0};
+        bool ok = ctl_policies_read(q->leader, &all);
+        a->checks_bodies =
+            ctl_policies_source(&all, cb_span_str(s->tube), CB_POLICY_ON_DUPLICATE) != NULL;
+        ctl_policies_fini(&all);
+        return ok;
     }
     return a->op == CB_OP_JOB_DELETE ||
            (a->op == CB_OP_REDRIVE
@@ -145,10 +155,13 @@ bool ctl_action_list(struct ctl_action *a,
     struct wire_tube_row row;
     struct wire_job_query query = ctl_selection_query(&s);
     query.from = a->from;
+    query.body_bytes = ctl_filter_needs_bodies(&s.filter) ? CB_JOB_SIZE_MAX : 0;
+    q->needs_errors = true;
     bool ok = (a->from != 0 ||
-               (is_possible(a, q, &s) && ctl_queue_check_selection(q, &s, &row, &a->below_id))) &&
+               (prepare(a, q, &s) && ctl_queue_check_selection(q, &s, &row, &a->below_id))) &&
               ctl_queue_select(q, &query, &s.filter, a->below_id, choose,
                                &(struct listing){a, &s, q->targets->ns != NULL});
+    q->needs_errors = false;
     a->from = query.from;
     if (a->from == 0 && a->limit != 0 && a->count > a->limit) {
         cb_sort(a->jobs.base, a->count, sizeof(struct entry), by_place);
@@ -272,6 +285,24 @@ static struct cb_command command_for(const struct ctl_action *a, const struct en
     return c;
 }
 
+/* The tool resends an operation after a failover, and another operator may have been faster. */
+static enum ctl_move_result
+find_effect(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *before)
+{
+    struct ctl_job now;
+    if (!q->access->read(q, before->id, false, &now)) {
+        if (op != CB_OP_JOB_DELETE || !q->is_missing) {
+            return CTL_MOVE_FAILED;
+        }
+        cb_buf_clear(q->error);
+        return CTL_MOVE_DONE;
+    }
+    bool is_done = op == CB_OP_JOB_BURY
+                       ? now.row.state == CB_STATE_BURIED || now.row.buries > before->buries
+                       : op != CB_OP_JOB_DELETE && now.row.kicks != before->kicks;
+    return is_done ? CTL_MOVE_DONE : CTL_MOVE_OUTDATED;
+}
+
 static bool
 apply_by_nodes(struct ctl_action *a, struct ctl_queue *q, const struct entry *jobs, size_t n)
 {
@@ -281,9 +312,15 @@ apply_by_nodes(struct ctl_action *a, struct ctl_queue *q, const struct entry *jo
         commands[i] = command_for(a, &jobs[i]);
     }
     bool ok = ctl_admin_apply(q->leader, commands, (uint32_t)n, replies);
-    bool is_full = false;
+    bool is_full = false, was_resent = ctl_leader_has_resent(q->leader);
     for (size_t i = 0; ok && i < n; i++) {
-        a->done += replies[i].code == CB_REPLY_DONE;
+        const struct wire_job_row was = {
+            .id = jobs[i].id, .kicks = jobs[i].kicks, .buries = UINT64_MAX};
+        /* A worker may already have finished a job that the first request has made ready. */
+        a->done += replies[i].code == CB_REPLY_DONE ||
+                   (was_resent && (find_effect(q, a->op, &was) == CTL_MOVE_DONE ||
+                                   (q->is_missing && a->op != CB_OP_JOB_BURY)));
+        cb_buf_clear(q->error);
         is_full |= replies[i].code == CB_REPLY_FULL;
     }
     if (is_full) {
@@ -304,7 +341,17 @@ bool ctl_action_apply(struct ctl_action *a, struct ctl_queue *q, uint64_t most)
         n++;
     }
     bool uses_proxy = a->op == CB_OP_JOB_DELETE && !q->targets->uses_nodes;
-    bool ok = n == 0 || (uses_proxy ? delete_by_proxy : apply_by_nodes)(a, q, jobs, n);
+    bool ok = true;
+    for (size_t i = 0, step = a->checks_bodies ? 1 : n; ok && i < n; i += step) {
+        struct ctl_job now;
+        if (a->checks_bodies && !q->access->read(q, jobs[i].id, true, &now)) {
+            ok = q->is_missing;
+        } else if (!a->checks_bodies ||
+                   (uint32_t)cb_hash(now.row.body.ptr, now.row.body.len) == jobs[i].body_hash) {
+            ok = (uses_proxy ? delete_by_proxy : apply_by_nodes)(a, q, jobs + i, step);
+        }
+        cb_buf_consume(q->error, ok ? cb_buf_len(q->error) : 0);
+    }
     cb_buf_consume(&a->jobs, ok ? n * sizeof(*jobs) : 0);
     return ok;
 }
@@ -317,8 +364,8 @@ bool ctl_action_on_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job 
     if (can_change(op, &job->row)) {
         add(&a, &job->row, job->tube, true);
     }
-    bool ok = (a.count == 0 || is_possible(&a, q, &(struct ctl_selection){0})) &&
-              ctl_action_apply(&a, q, 1);
+    bool ok =
+        (a.count == 0 || prepare(&a, q, &(struct ctl_selection){0})) && ctl_action_apply(&a, q, 1);
     if (ok && a.done == 0) {
         cb_buf_printf(q->error, "job %" PRIu64 " %s", job->row.id,
                       a.count > 0           ? "has changed meanwhile"
@@ -327,25 +374,6 @@ bool ctl_action_on_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job 
     }
     ctl_action_fini(&a);
     return ok && a.done > 0;
-}
-
-/* The tool resends the operation after a failover, and another operator may have been faster. */
-static enum ctl_move_result
-find_effect(struct ctl_queue *q, enum cb_op op, const struct ctl_job *before)
-{
-    struct ctl_job now;
-    if (!q->access->read(q, before->row.id, false, &now)) {
-        if (op != CB_OP_JOB_DELETE || !q->is_missing) {
-            return CTL_MOVE_FAILED;
-        }
-        cb_buf_clear(q->error);
-        return CTL_MOVE_DONE;
-    }
-    return (op == CB_OP_JOB_BURY &&
-            (now.row.state == CB_STATE_BURIED || now.row.buries != before->row.buries)) ||
-                   (op == CB_OP_JOB_KICK && now.row.kicks != before->row.kicks)
-               ? CTL_MOVE_DONE
-               : CTL_MOVE_OUTDATED;
 }
 
 enum ctl_move_result ctl_move_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job)
@@ -361,5 +389,5 @@ enum ctl_move_result ctl_move_job(struct ctl_queue *q, enum cb_op op, const stru
         q->is_lost = true;
         return CTL_MOVE_FAILED;
     }
-    return reply.code == CB_REPLY_DONE ? CTL_MOVE_DONE : find_effect(q, op, job);
+    return reply.code == CB_REPLY_DONE ? CTL_MOVE_DONE : find_effect(q, op, &job->row);
 }

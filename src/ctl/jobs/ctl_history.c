@@ -141,7 +141,7 @@ static bool find_coverage(struct ctl_history *h, const struct wire_history_page 
     return c->is_readable;
 }
 
-static bool explain(const struct ctl_history *h, struct cb_buf *error)
+bool ctl_history_check(const struct ctl_history *h, struct cb_buf *error)
 {
     if (!h->coverage.is_readable) {
         cb_buf_printf(error, "cannot read the history of jobs: %.*s%s",
@@ -316,7 +316,7 @@ bool ctl_history_find_runs(struct ctl_history *h,
 {
     struct run_search search = {memset(is_run, 0, n * sizeof(*is_run)), schedule};
     look_up(h, jobs, n, mark_run, &search);
-    return n == 0 || explain(h, error);
+    return n == 0 || ctl_history_check(h, error);
 }
 
 /* ---- finished jobs ---- */
@@ -505,7 +505,7 @@ bool ctl_history_list(struct ctl_history *h,
     } while (find_coverage(h, h->listed) && l.left > 0 && query->from != 0 &&
              (listing->until_ns == 0 || now_ns() < listing->until_ns));
     query->n_texts = 0;
-    return explain(h, error);
+    return ctl_history_check(h, error);
 }
 
 /* ---- each member's history ---- */

@@ -32,6 +32,8 @@ struct ctl_coverage {
 
 /* The result stays at its address, and changes with each call. */
 const struct ctl_coverage *ctl_history_coverage(const struct ctl_history *h);
+/* Fails if no member could be read for the last answer. */
+bool ctl_history_check(const struct ctl_history *h, struct cb_buf *error);
 
 /* Returns a job's record, which is borrowed until the next call, or NULL. If there is none and the
  * caller `insists`, it waits for members that are slow to reply too. */

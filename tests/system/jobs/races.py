@@ -6,12 +6,14 @@ import os
 import pty
 import signal
 import threading
+import time
 import urllib.error
 import urllib.request
 
 from cbtest import testing
 from cbtest.cluster import DIRECT, Cluster
 from cbtest.jobs import fill
+from cbtest.slow_disks import make_slowable, slow
 from cbtest.testing import check, equal, until
 
 MONTH = 30 * 86400
@@ -42,6 +44,41 @@ def clear_deletes_only_what_it_counted(options):
             os.write(keyboard, b"y\n")
             equal(clear.stdout.read(), "deleted 2 jobs\n", "its output")
         equal([client.stats_job(job)["state"] for job in (kicked, late)], ["ready", "buried"], "the others")
+
+
+def clear_keeps_a_job_that_got_another_body(options):
+    with Cluster(options, "update", nodes=1) as c, c.client() as client:
+        until("the policy", 30, lambda: c.tool("policy", "set", "default", "unique=json:id", "on-duplicate=update",
+                                               c.via_nodes, code=None).returncode == 0)
+        for via in c.via_nodes, c.via_proxy:
+            updated, *_ = [client.put(b'{"id":%d,"v":"bad"}' % n) for n in range(3)]
+            keyboard, terminal = pty.openpty()
+            with c.tool.running("clear", "default", "--where", "v=bad", "--json", via, stdin=terminal) as clear:
+                check(any("This deletes 3 " in line for line in clear.stderr), "clear did not print the count")
+                equal(client.put(b'{"id":0,"v":"good"}'), updated, "the id of the updated job")
+                os.write(keyboard, b"y\n")
+                equal(json.loads(clear.stdout.read()), {"deleted": 2}, "its output")
+            equal(client.peek(updated)[1], b'{"id":0,"v":"good"}', "the body")
+
+
+def a_resent_batch_is_counted(options):
+    with make_slowable(Cluster(options, "resent", start=False)) as c:
+        c.start_all()
+        with c.client() as client:
+            put_buried(client, 5)
+            until("the feature level", 30, lambda: c.tool("kick", "default", "--grep", "other", c.via_nodes,
+                                                         code=None).returncode == 0)
+        leader = c.leader()
+        for name in c.names:
+            slow(c, name, added_s=2)
+        words = "kick", "default", "--grep", "buried", "--json", "--timeout=30s", c.via_nodes
+        with c.tool.running(*words) as kick:
+            c.wait_for_line(leader, "count=5")
+            time.sleep(0.5)  # the followers get the entry at once, but acknowledge it only after their sync
+            c.kill(leader)
+            for name in c.names:
+                slow(c, name)
+            equal(json.loads(kick.stdout.read()), {"kicked": 5}, "its output")
 
 
 def the_dashboard_counts_in_steps(options):
@@ -115,5 +152,6 @@ def beanstalkd_has_no_conditional_commands(options):
 
 
 if __name__ == "__main__":
-    testing.main([clear_deletes_only_what_it_counted, the_dashboard_counts_in_steps, two_kicks_leave_delayed_jobs,
+    testing.main([clear_deletes_only_what_it_counted, clear_keeps_a_job_that_got_another_body,
+                  a_resent_batch_is_counted, the_dashboard_counts_in_steps, two_kicks_leave_delayed_jobs,
                   bury_never_reserves, beanstalkd_has_no_conditional_commands])
