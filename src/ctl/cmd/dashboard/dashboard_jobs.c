@@ -204,9 +204,9 @@ static void add_unfinished(void *data, const struct wire_job_row *job)
 {
     const struct listing *l = data;
     if (job->condition == CB_CONDITION_NONE) {
-        json_array_append_new(l->jobs,
-                              json_pack("{s:I,s:s,s:s}", "id", (json_int_t)job->id, "tube",
-                                        l->args->tube, "state", ctl_text_state(job->state)));
+        json_t *row = with_preview(ctl_json_job_start(job, PREVIEW_BYTES), job->body, job->size);
+        ctl_json_set(row, "tube", json_string(l->args->tube));
+        json_array_append_new(l->jobs, row);
     }
 }
 
@@ -229,6 +229,7 @@ json_t *dashboard_get_unfinished(struct ctl_queue *q, const struct dashboard_arg
         const struct ctl_selection s = dashboard_selection(&one);
         struct wire_job_query query = ctl_selection_query(&s);
         query.from = strcmp(name, a->filter) == 0 ? a->from : 0;
+        query.body_bytes = CTL_BODY_FAILURE_BYTES;
         has_more = has_begun && (json_array_size(l.jobs) >= JOBS_SHOWN || !ctl_queue_has_time(q));
         ok = has_more || ctl_queue_grep(q, &query, &s.filter, JOBS_SHOWN, add_unfinished, &l);
         one.from = query.from;
