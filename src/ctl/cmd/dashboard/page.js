@@ -96,15 +96,23 @@ function onKey(event) {
   if (event.key === "Escape") location.hash = linkTo("");
   if (event.key === "/") {
     event.preventDefault();
-    document.querySelector("section:not([hidden]) input")?.focus();
+    (document.querySelector("section:not([hidden]) input") ?? $("job-id")).focus();
   }
+}
+
+// The Finished tab searches jobs in every state.
+function search(grep) {
+  const link = linkTo("", { view: "finished", grep });
+  if (location.hash === link) followLink();
+  else location.hash = link;
 }
 
 $("find-job").onsubmit = (event) => {
   event.preventDefault();
   const text = $("job-id").value.trim();
-  if (/^#?\d{1,18}$/.test(text)) action(() => openJob(text.replace("#", "")))();
-  else if (text) location.hash = linkTo("", { view: "finished", grep: text }); // it also names the unfinished matches
+  // A number that is no job's id may be an order's.
+  if (/^#?\d{1,18}$/.test(text)) action(() => openJob(text.replace("#", ""), () => search(text)))();
+  else if (text) search(text);
 };
 document.onvisibilitychange = refresh;
 document.onkeydown = onKey;

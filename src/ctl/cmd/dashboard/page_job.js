@@ -17,7 +17,7 @@ function factsOfWaiting(job) {
     Priority: job.priority,
     Age: time(job.age_ms),
     "Time left": job.left_ms ? time(job.left_ms) : "–",
-    "Time to run": time(job.ttr * 1000),
+    TTR: time(job.ttr * 1000),
     Bytes: number(job.size),
     Reserves: job.reserves,
     Timeouts: job.timeouts,
@@ -76,16 +76,21 @@ function drawSteps({ timeline = [], error }) {
   });
 }
 
-function stateOf(job) {
-  const condition = job.failure?.condition;
-  if (job.state === "finished") return `Finished: ${endOf(job)}`;
-  return `State: ${condition ? `${condition} (${job.state})` : job.state}`;
+function drawState(job) {
+  const state = job.failure?.condition ?? job.state;
+  const details = [
+    `${state !== "failed" ? "" : job.state === "buried" ? "buried " : "dead letter "}in ${job.tube}`,
+    job.state === "delayed" && `ready in ${time(job.left_ms)}`,
+    job.state === "finished" && endOf(job),
+  ];
+  fill($("job-state"), { state, detail: details.filter(Boolean).join(" · ") });
+  $("job-state").className = state;
 }
 
 function drawJob(job) {
   const exists = job.state !== "finished";
   setText($("job-title"), `Job ${job.id}${job.type ? ` · ${job.type}` : ""}`);
-  setText($("job-state"), stateOf(job));
+  drawState(job);
   setText($("job-arguments"), visible(job.arguments));
   setText($("job-error"), visible(job.error));
   drawFacts(job);
@@ -131,8 +136,11 @@ function keepFresh(seen) {
 
 let stopRefreshing = () => {};
 
-export async function openJob(id) {
-  const job = await api("GET", "job", { id });
+export async function openJob(id, onFailure) {
+  const job = await api("GET", "job", { id }).catch((error) => {
+    onFailure?.();
+    throw error;
+  });
   $("job-facts").replaceChildren(); // with the links of another job
   drawJob(job);
   view.job = id;

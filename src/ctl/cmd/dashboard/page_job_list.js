@@ -7,7 +7,7 @@ import { linkTo, onControl, selectors } from "./page_links.js";
 import { api, view } from "./page_state.js";
 import { visible } from "./page_text.js";
 
-export const JOBS_SHOWN = 25;
+const JOBS_SHOWN = 25;
 
 // The server searches for a short time in each request, so that it can serve other pages meanwhile.
 export async function findJobs(name, query, most, isWanted) {
@@ -19,13 +19,25 @@ export async function findJobs(name, query, most, isWanted) {
   return found;
 }
 
+export function drawJobs(parent, template, jobs, drawRow) {
+  drawRows(parent, template, jobs, (job) => job.id, (row, job) => {
+    drawRow(row, job);
+    row.querySelector(".group").href = linkTo(job.tube ?? view.tube, { view: view.name, group: job.group });
+    row.title = `${job.type ?? ""} ${visible(job.arguments)}`.trim();
+    row.className = job.failure?.condition ?? job.state;
+    row.onclick = (event) => {
+      if (!event.target.matches("a")) action(() => openJob(job.id))();
+    };
+  });
+}
+
 export class JobList {
   #pages = [0]; // where each page begins, up to the one that is shown
   #next = 0; // where the page after that begins; 0: there is none
 
   // The ids of the list's elements begin with `prefix`. A list that `isStill` loads only once, as a search does.
-  constructor(prefix, drawRow, { request = "jobs", isStill = false, onSearch = () => {} } = {}) {
-    Object.assign(this, { prefix, drawRow, request, isStill });
+  constructor(prefix, drawRow, { request = "jobs", noun = "job here", isStill = false, onSearch = () => {} } = {}) {
+    Object.assign(this, { prefix, drawRow, request, noun, isStill });
     const grep = this.#part("grep");
     const search = () => {
       view.grep = grep.value;
@@ -76,16 +88,8 @@ export class JobList {
 
   draw(page, whenEmpty) {
     const { jobs = [], next = 0 } = page ?? {};
-    drawRows(this.#part("job-rows"), `${this.prefix}job-row`, jobs, (job) => job.id, (row, job) => {
-      this.drawRow(row, job);
-      row.querySelector(".group").href = linkTo(job.tube ?? view.tube, { view: view.name, group: job.group });
-      row.title = `${job.type ?? ""} ${visible(job.arguments)}`.trim();
-      row.className = job.failure?.condition ?? job.state;
-      row.onclick = (event) => {
-        if (!event.target.matches("a")) action(() => openJob(job.id))();
-      };
-    });
-    const none = page && view.grep ? `No job here contains “${view.grep}”.` : whenEmpty;
+    drawJobs(this.#part("job-rows"), `${this.prefix}job-row`, jobs, this.drawRow);
+    const none = page && view.grep ? `No ${this.noun} contains “${view.grep}”.` : whenEmpty;
     const some = view.grep && !this.isStill ? "Search results do not refresh. Press Enter to search again." : "";
     setText(this.#part("jobs-note"), jobs.length ? some : none);
     this.#next = next;

@@ -7,6 +7,10 @@ import { view } from "./page_state.js";
 import { CAUSES, count, describeJob, number, time } from "./page_text.js";
 
 const TITLES = { failed: "Failed jobs", retrying: "Retrying jobs" };
+const WHEN_EMPTY = {
+  failed: "No failed jobs.",
+  retrying: "No retrying jobs. With the policy count-releases=no, a released job counts as delayed, even after an error.",
+};
 
 const list = new JobList("failure-", (row, job) => {
   const { attempts, cause, ago_ms, origin } = job.failure;
@@ -33,5 +37,5 @@ export default {
     list.restart();
   },
   load: (overview) => (overview.tracks_failures ? list.load({ condition: view.name, order: "newest" }) : null),
-  draw: (_overview, page) => list.draw(page, page ? `No ${view.name} jobs.` : ""),
+  draw: (_overview, page) => list.draw(page, page ? WHEN_EMPTY[view.name] : ""),
 };

@@ -9,12 +9,14 @@ function drawSchedules({ schedules, total }) {
   drawRows($("schedule-rows"), "schedule-row", schedules, (schedule) => schedule.name, (row, schedule) => {
     const { name, tube, every, cron, zone, last_due: last, last_event: event, next: [next] } = schedule;
     const { last_job: job, last_job_state: state, last_job_tube: jobTube } = schedule;
+    const when = every ? `every ${every}` : `${cron} ${zone}`;
     fill(row, {
       name,
       tube,
       problem: ["failed", "retrying"].includes(state) ? state : last && event !== "run" ? event : "",
       job: job ? `${job} (${state ?? "unknown"})` : "–",
-      when: every ? `every ${every}` : `${cron} ${zone}`,
+      when,
+      summary: `${tube} · ${when}`,
       last: last ? `${time(Math.max(0, Date.now() - Date.parse(last)))} ago` : "–",
       next: next ? `in ${time(Math.max(0, Date.parse(next) - Date.now()))}` : "paused",
     });

@@ -10,6 +10,7 @@ import { count, describeActivity, describeJob, number, size, time, visible } fro
 const POLL_MS = 5000; // a worker that polls may sleep for some seconds
 
 let chosen = null; // its numbers, while it exists
+let workers = null; // those that watch it, or have lately served it
 
 const list = new JobList("", drawJobRow, { onSearch: () => drawChosen(chosen) });
 
@@ -19,6 +20,9 @@ function drawJobRow(row, job) {
   fill(row, { ...job, ...describeJob(job), state, age: time(job.age_ms), failures: attempts ? `failed ${attempts}×` : "" });
 }
 
+// A worker that polls is listed only after its first job.
+const countWorkers = (tube, { workers: { length }, has_more, unlisted }) => `${length}${has_more || (unlisted && tube.watching > length) ? "+" : ""}`;
+
 function drawFigures(tube) {
   const figures = describeActivity(tube);
   const percentiles = (kind) => [50, 95, 99].map((percent) => figures[`${kind}_p${percent}`]).join(" · ");
@@ -27,14 +31,14 @@ function drawFigures(tube) {
     failed: number(tube.failed),
     retrying: number(tube.retrying),
     reserved: number(tube.reserved),
+    workers: workers ? countWorkers(tube, workers) : "–",
     wait: percentiles("wait"),
     run: percentiles("run"),
   });
 }
 
 function factsOf(tube) {
-  const facts = [`${number(tube.watching)} watching`];
-  if (tube.bytes) facts.push(`${size(tube.bytes)} of bodies`);
+  const facts = tube.bytes ? [`${size(tube.bytes)} of bodies`] : [];
   const recent = past.samples.slice(-5).filter((sample) => sample.tubes.has(tube.name));
   if (recent.length > 1) {
     const [before, now] = [recent[0], recent.at(-1)];
@@ -74,7 +78,7 @@ function drawPolicy(tube, { policy = {}, counts = {} }) {
 
 function drawChosen(tube) {
   const state = $("state").value;
-  const isNarrowed = Boolean(view.grep || view.group);
+  const isNarrowed = Boolean(view.grep || view.group || view.schedule);
   chosen = tube;
   $("tube-figures").hidden = !tube;
   if (tube) drawFigures(tube);
@@ -107,7 +111,8 @@ async function pauseOrResume() {
   }
 }
 
-const selection = ({ tube, grep, group }) => `of ${tube}${group && ` in the group ${visible(group)}`}${grep && ` with “${grep}”`}`;
+const selection = ({ tube, grep, group, schedule }) =>
+  `of ${tube}${schedule && ` from the schedule ${schedule}`}${group && ` in the group ${visible(group)}`}${grep && ` with “${grep}”`}`;
 
 function fromFirstPage(outcome) {
   if (outcome) list.turnTo([0]);
@@ -115,7 +120,7 @@ function fromFirstPage(outcome) {
 }
 
 // The list and the buttons select the same jobs.
-const selected = () => ({ tube: view.tube, state: $("state").value, grep: view.grep, group: view.group });
+const selected = () => ({ tube: view.tube, state: $("state").value, grep: view.grep, group: view.group, schedule: view.schedule });
 
 async function clear() {
   const which = selected();
@@ -161,9 +166,14 @@ export default {
   },
   async load(overview) {
     if (!overview.chosen) return [{}, null];
-    return Promise.all([api("GET", "policy", { tube: view.tube }), list.load({ ...selected(), order: $("order").value, kind: 0, schedule: "" })]);
+    return Promise.all([
+      api("GET", "policy", { tube: view.tube }),
+      list.load({ ...selected(), order: $("order").value, kind: 0 }),
+      overview.tracks_failures && api("GET", "workers", { tube: view.tube }),
+    ]);
   },
-  draw(overview, [policy, page]) {
+  draw(overview, [policy, page, served]) {
+    workers = served;
     drawChosen(overview.chosen);
     drawPolicy(overview.chosen, policy);
     list.draw(page, page ? "No jobs here." : "There is no such tube now: it has neither jobs nor clients.");

@@ -30,7 +30,9 @@ function drawWorker(row, [, worker]) {
 function describe({ workers, has_more, unlisted }) {
   const listed = has_more ? `These are the first ${workers.length}; 'coolbeans workers' lists all.` : "";
   const polling = unlisted ? `Not listed: ${count(unlisted, "polling worker")} without a job so far.` : "";
-  return `${listed} ${polling}`.trim() || (workers.length ? "" : "No workers.");
+  const isElsewhere = view.tube && workers.some((worker) => !worker.tubes.includes(view.tube));
+  const lately = isElsewhere ? `The list includes workers that have lately served ${view.tube}.` : "";
+  return [listed, polling, lately].filter(Boolean).join(" ") || (workers.length ? "" : "No workers.");
 }
 
 function drawWorkers(page) {
