@@ -76,7 +76,7 @@ def looking(page, _client):
 
 
 def check_fits(page):
-    check(page.value("[...document.querySelectorAll('html, section, dialog')]"
+    check(page.value("[...document.querySelectorAll('html, nav, section, dialog')]"
                      ".every(e => e.scrollWidth <= e.clientWidth)"), "too wide")
 
 
@@ -91,9 +91,9 @@ def on_a_dark_phone(page, _client):
 
 def steering(page, client):
     page.find("#job-rows button").click()
-    page.find("#job-kick").click()
-    agree(page, "Kick job 1?", "Kicked job 1")
-    equal(client.stats_job(1)["state"], "ready", "the kicked job")
+    page.find("#job-retry").click()
+    agree(page, "job 1?", "Job 1")
+    equal(client.stats_job(1)["state"], "ready", "the retried job")
     page.find("#kick-buried").click()
     agree(page, "buried job", "Kicked 1 job")
     page.find("#job-rows button").click()
@@ -148,7 +148,7 @@ def throttling(page, worker, tool):
     facts = open_first_job(page, jobs[0])
     equal((facts["Held by client"], facts["Through proxy"]),
           ("{}:{}".format(*worker.sock.getsockname()), worker.address), "the holder")
-    check(page.value("document.getElementById('job-redrive').disabled"), "a reserved job can be redriven")
+    check(page.value("document.getElementById('job-retry').disabled"), "a reserved job can be retried")
     page.screen(360, 740)
     check_fits(page)
     page.screen(1280, 720)
@@ -190,8 +190,8 @@ def repairing(page, worker, url):
 
     search(page, "alone", [jobs[2]])
     open_first_job(page, jobs[2])
-    page.find("#job-redrive").click()
-    agree(page, "It becomes ready in mail", f"Redrove job {jobs[2]}")
+    page.find("#job-retry").click()
+    agree(page, "ready in mail", f"Job {jobs[2]}")
     equal(tubes(), ["mail"] * 3 + ["failed"] * 2, "tubes after redriving one job")
 
     search(page, "junk", [jobs[3]])
@@ -214,12 +214,12 @@ def outdated_dialogs(page, client, tool):
     tool("policy", "set", "stale", "max-attempts=1", "dead-letter=stale-dead")
     client.use("stale")
     for verb, tube, fail in (("Delete", "stale", client.bury), ("Delete", "stale-dead", client.release),
-                             ("Kick", "stale", client.bury)):
+                             ("Retry", "stale", client.bury)):
         job = open_failed_job(tube, fail)
         page.find(f"#job-{verb.lower()}").click()
         page.sees("#question", verb)
         tool("redrive", tube)
-        if verb == "Kick":
+        if verb == "Retry":
             tool("bury", job)
         agree(page, verb, "has changed")
         equal(client.stats_job(job)["kicks"], 1, f"kicks after the outdated {verb}")
@@ -251,8 +251,14 @@ def schedules(page, tool, url):
     tool("schedule", "apply", "-",
          feed=b"nightly --cron @daily --paused --tube t x\npoll --every 1s --overlap skip --tube t x")
     page.get(url)
+    page.sees("#tube-rows", "default")
+    equal(page.texts("#schedules"), [], "schedules in the tab of the tubes")
+    page.find('#tabs [data-view="schedules"]').click()
     for text in "@daily UTC", "paused", "every 1s", "skipped", "s ago":
         page.sees("#schedule-rows", text)
+    page.screen(360, 740)
+    check_fits(page)
+    page.screen(1280, 720)
     page.find("#schedule-filter").send_keys("n")
     page.sees("#schedules-note", "1 of 2")
     equal(page.texts("#schedule-rows .text a"), ["nightly"], "the schedules that were found")
@@ -263,6 +269,20 @@ def schedules(page, tool, url):
     page.press(Keys.ESCAPE)
     tool("schedule", "apply", "-", "--yes")
     tool("clear", "t", "--yes")
+
+
+def running_early(page, client, url):
+    client.use("later")
+    job = client.put(b"x" * 2048, delay=600)
+    page.get(url)
+    page.sees('#tube-rows [data-key="later"] [data-text="bytes"]', "2 KiB")
+    open_tube(page, "later")
+    page.sees("#tube-facts", "2 KiB")
+    open_first_job(page, job)
+    page.find("#job-retry").click()
+    agree(page, f"job {job}?", f"Job {job}")
+    equal(client.stats_job(job)["state"], "ready", "the delayed job")
+    client.delete(job)
 
 
 def namespaces(page, tool, url):
@@ -319,6 +339,7 @@ def dashboard(options):
             schedules(page, tool, url)
             with cluster.client() as worker:
                 outdated_dialogs(page, worker, tool)
+                running_early(page, worker, url)
             namespaces(page, tool, url)
             failing_over(page, client, cluster)
 

@@ -68,7 +68,7 @@ def whether_it_ran(page, ids, _tool):
 
 
 def what_the_schedule_did(page, ids, tool):
-    page.find("#tabs a").click()
+    page.find('#tabs [data-view="schedules"]').click()
     page.find('#schedule-rows [data-text="name"]').click()
     page.sees("#finished-job-rows", "report")
     equal(rows(page, "finished-"), [ids["nightly"]], "the schedule's runs")
@@ -78,9 +78,22 @@ def what_the_schedule_did(page, ids, tool):
     tool("bury", failed := int(tool.text("schedule", "run", "nightly")))
     testing.until("its record", 30, lambda: tool.json("jobs", "--failed", "--schedule", "nightly")["jobs"])
     page.find("#finished-refresh").click()
-    page.find("#unfinished a").click()
-    testing.until("the failed run", 60, lambda: rows(page, "failure-") == [failed])
+    testing.until("the failed run", 60, lambda: rows(page, "unfinished-") == [failed])
     tool("delete", failed)
+
+
+def clearing_a_schedules_runs(page, _ids, tool):
+    """The link to further matches leads to a list whose buttons spare the tube's other jobs."""
+    other = int(tool.text("put", "emails", "other"))
+    runs = [int(tool.text("schedule", "run", "nightly")) for _ in range(6)]
+    testing.until("their records", 30, lambda: len(tool.json("jobs", "emails", "--schedule", "nightly")["jobs"]) == 6)
+    page.find("#finished-refresh").click()
+    page.find("#unfinished a[href]").click()
+    testing.until("the waiting runs", 60, lambda: rows(page, "") == runs)
+    page.find("#clear").click()
+    agree(page, "6 jobs", "6 jobs")
+    equal([job["id"] for job in tool.json("jobs", "emails")["jobs"]], [other], "the remaining jobs")
+    tool("delete", other)
 
 
 def whose_jobs_fail(page, ids, _tool):
@@ -135,7 +148,7 @@ def questions(options):
             cluster.kill(cluster.leader())
             page.sees("#verdict", "Survives no failure")
             page.get_log("browser")  # discards the failures of the failover
-            for ask in why_it_failed, whether_it_ran, what_the_schedule_did, whose_jobs_fail:
+            for ask in why_it_failed, whether_it_ran, what_the_schedule_did, clearing_a_schedules_runs, whose_jobs_fail:
                 testing.say(ask.__name__)
                 ask(page, ids, tool)
                 equal(page.value("document.images.length"), 0, "images from an error text")
@@ -144,5 +157,75 @@ def questions(options):
         a_later_success_has_no_error(cluster, ids, tool)
 
 
+def search(page, text):
+    page.find("#job-id").send_keys(Keys.CONTROL, "a", Keys.NULL, str(text), Keys.ENTER)
+
+
+def finds(page, text, jobs):
+    search(page, text)
+    testing.until(f"the jobs with {text}", 60,
+                  lambda: sorted(rows(page, "unfinished-") + rows(page, "finished-")) == sorted(jobs))
+
+
+def one_box_finds_every_job(options):
+    states = "finished", "failed", "retrying", "reserved", "delayed", "ready"
+    with application(options) as app, app.tool.dashboard() as url, Browser() as page:
+        app.tool("policy", "set", "jobs", "keep=1h")
+        tasks = (f"new Task('9001-{state}{MARKUP}')" for state in states)
+        ids = dict(zip(states, app.push(*tasks)))
+        uuids = {state: app.payload(job)["uuid"] for state, job in ids.items()}
+        worker = app.client
+        for state in states[:4]:
+            worker.reserve_job(ids[state])
+        worker.delete(ids["finished"])
+        worker.bury(ids["failed"])
+        worker.release(ids["retrying"], delay=600)
+        worker.use("later")
+        body = worker.peek(ids["delayed"])[1]
+        worker.delete(ids["delayed"])
+        deleted, ids["delayed"] = ids["delayed"], worker.put(body, delay=600)
+        testing.until("the records", 30, lambda: len(app.tool.json("jobs", "--finished")["jobs"]) == 2)
+        page.get(url)
+        for state, job in ids.items():
+            matches = [job, deleted] if state == "delayed" else [job]
+            finds(page, uuids[state], matches)
+            finds(page, "missing", [])
+            finds(page, f"name=9001-{state}<", matches)
+            search(page, job)
+            page.sees("#job-title", f"Job {job} ")
+            equal(page.texts("#job-state small"), [state], "the state")
+            equal(bool(page.texts("#job-retry:enabled")), state in ("failed", "retrying", "delayed"), f"Retry if {state}")
+            page.press(Keys.ESCAPE)
+        finds(page, 9001, [*ids.values(), deleted])  # no job has this id
+        equal(page.value("document.images.length"), 0, "images from an argument")
+        page.screen(360, 740)
+        check_fits(page)
+        page.find("#unfinished-job-rows .failed button").click()
+        page.find("#job-retry").click()
+        agree(page, f"job {ids['failed']}?", f"Job {ids['failed']}")
+        page.sees(f'#unfinished-job-rows .ready[data-key="{ids["failed"]}"]', "")
+        equal(app.state(ids["failed"]), "ready", "the retried job")
+
+
+def only_exceptions_are_failures(options):
+    with application(options) as app, app.tool.dashboard() as url, Browser() as page:
+        app.tool("policy", "set", "*", "count-releases=no")
+        app.break_jobs("broken")
+        app.php(r"""$guard = new Illuminate\Queue\Middleware\WithoutOverlapping('key', 600);
+                    $job = new Task('put off', middleware: [$guard]);
+                    app('cache')->lock($guard->getLockKey($job))->get();
+                    Queue::pushOn('guarded', $job);
+                    Queue::pushOn('throwing', new Task('broken'));""")
+        app.start("worker", "queue:work", "--queue=guarded,throwing,last", "--tries=2", "--backoff=600", "--sleep=1")
+        page.get(f"{url}#?view=activity")
+        failing = '#activity-rows [data-key="{}"] .failed'.format
+        page.sees(failing("throwing"), "100%")
+        equal(page.texts(failing("guarded")), ["0%"], "the failures of a job that middleware put off")
+        page.value("location.hash = 'guarded'")
+        page.sees('#tube-figures [data-text="workers"]', "1")
+        page.find('#tube-figures [data-view="workers"]').click()
+        page.sees("#worker-rows", "last")  # the worker has moved on to this tube
+
+
 if __name__ == "__main__":
-    testing.main([questions])
+    testing.main([questions, one_box_finds_every_job, only_exceptions_are_failures])
