@@ -19,7 +19,7 @@ struct cb_span cb_group_name(struct cb_span value, uint8_t name[CB_GROUP_NAME_MA
 struct cb_span
 cb_group_of_body(struct cb_span body, struct cb_span path, uint8_t name[CB_GROUP_NAME_MAX]);
 
-/* Decodes JSON's escapes; invalid ones stay. Returns the length, which is at most that of `text`. */
+/* Decodes JSON's escapes; invalid ones stay. Returns the length, at most that of `text`. */
 size_t cb_json_unescape(struct cb_span text, uint8_t *out);
 
 #endif

@@ -156,12 +156,11 @@ bool ctl_action_list(struct ctl_action *a,
     struct wire_job_query query = ctl_selection_query(&s);
     query.from = a->from;
     query.body_bytes = ctl_filter_needs_bodies(&s.filter) ? CB_JOB_SIZE_MAX : 0;
-    q->needs_errors = true;
+    s.filter.needs_errors = true;
     bool ok = (a->from != 0 ||
                (prepare(a, q, &s) && ctl_queue_check_selection(q, &s, &row, &a->below_id))) &&
               ctl_queue_select(q, &query, &s.filter, a->below_id, choose,
                                &(struct listing){a, &s, q->targets->ns != NULL});
-    q->needs_errors = false;
     a->from = query.from;
     if (a->from == 0 && a->limit != 0 && a->count > a->limit) {
         cb_sort(a->jobs.base, a->count, sizeof(struct entry), by_place);
@@ -285,22 +284,22 @@ static struct cb_command command_for(const struct ctl_action *a, const struct en
     return c;
 }
 
-/* The tool resends an operation after a failover, and another operator may have been faster. */
+/* The tool resends an operation after a failover, and another operator may have been faster. A
+ * worker may even have finished a job that the first request has made ready. */
 static enum ctl_move_result
-find_effect(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *before)
+find_effect(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *was, bool is_resent)
 {
     struct ctl_job now;
-    if (!q->access->read(q, before->id, false, &now)) {
-        if (op != CB_OP_JOB_DELETE || !q->is_missing) {
+    if (!q->access->read(q, was->id, false, &now)) {
+        if (!q->is_missing || !(op == CB_OP_JOB_DELETE || is_resent)) {
             return CTL_MOVE_FAILED;
         }
         cb_buf_clear(q->error);
-        return CTL_MOVE_DONE;
+        return op == CB_OP_JOB_BURY ? CTL_MOVE_OUTDATED : CTL_MOVE_DONE;
     }
-    bool is_done = op == CB_OP_JOB_BURY
-                       ? now.row.state == CB_STATE_BURIED || now.row.buries > before->buries
-                       : op != CB_OP_JOB_DELETE && now.row.kicks != before->kicks;
-    return is_done ? CTL_MOVE_DONE : CTL_MOVE_OUTDATED;
+    bool is_buried = now.row.state == CB_STATE_BURIED || now.row.buries > was->buries;
+    bool is_kicked = op != CB_OP_JOB_DELETE && now.row.kicks != was->kicks;
+    return (op == CB_OP_JOB_BURY ? is_buried : is_kicked) ? CTL_MOVE_DONE : CTL_MOVE_OUTDATED;
 }
 
 static bool
@@ -312,15 +311,14 @@ apply_by_nodes(struct ctl_action *a, struct ctl_queue *q, const struct entry *jo
         commands[i] = command_for(a, &jobs[i]);
     }
     bool ok = ctl_admin_apply(q->leader, commands, (uint32_t)n, replies);
-    bool is_full = false, was_resent = ctl_leader_has_resent(q->leader);
+    bool is_full = false, is_resent = ctl_leader_has_resent(q->leader);
     for (size_t i = 0; ok && i < n; i++) {
-        const struct wire_job_row was = {
-            .id = jobs[i].id, .kicks = jobs[i].kicks, .buries = UINT64_MAX};
-        /* A worker may already have finished a job that the first request has made ready. */
-        a->done += replies[i].code == CB_REPLY_DONE ||
-                   (was_resent && (find_effect(q, a->op, &was) == CTL_MOVE_DONE ||
-                                   (q->is_missing && a->op != CB_OP_JOB_BURY)));
-        cb_buf_clear(q->error);
+        struct wire_job_row was = {.id = jobs[i].id, .kicks = jobs[i].kicks, .buries = UINT64_MAX};
+        enum ctl_move_result result = replies[i].code == CB_REPLY_DONE ? CTL_MOVE_DONE
+                                      : is_resent ? find_effect(q, a->op, &was, true)
+                                                  : CTL_MOVE_OUTDATED;
+        a->done += result == CTL_MOVE_DONE;
+        ok = result != CTL_MOVE_FAILED;
         is_full |= replies[i].code == CB_REPLY_FULL;
     }
     if (is_full) {
@@ -340,17 +338,16 @@ bool ctl_action_apply(struct ctl_action *a, struct ctl_queue *q, uint64_t most)
     while (n < most && jobs[n].tube == jobs->tube) {
         n++;
     }
-    bool uses_proxy = a->op == CB_OP_JOB_DELETE && !q->targets->uses_nodes;
-    bool ok = true;
+    bool ok = true, uses_proxy = a->op == CB_OP_JOB_DELETE && !q->targets->uses_nodes;
     for (size_t i = 0, step = a->checks_bodies ? 1 : n; ok && i < n; i += step) {
         struct ctl_job now;
         if (a->checks_bodies && !q->access->read(q, jobs[i].id, true, &now)) {
             ok = q->is_missing;
+            cb_buf_consume(q->error, ok ? cb_buf_len(q->error) : 0);
         } else if (!a->checks_bodies ||
                    (uint32_t)cb_hash(now.row.body.ptr, now.row.body.len) == jobs[i].body_hash) {
             ok = (uses_proxy ? delete_by_proxy : apply_by_nodes)(a, q, jobs + i, step);
         }
-        cb_buf_consume(q->error, ok ? cb_buf_len(q->error) : 0);
     }
     cb_buf_consume(&a->jobs, ok ? n * sizeof(*jobs) : 0);
     return ok;
@@ -389,5 +386,5 @@ enum ctl_move_result ctl_move_job(struct ctl_queue *q, enum cb_op op, const stru
         q->is_lost = true;
         return CTL_MOVE_FAILED;
     }
-    return reply.code == CB_REPLY_DONE ? CTL_MOVE_DONE : find_effect(q, op, &job->row);
+    return reply.code == CB_REPLY_DONE ? CTL_MOVE_DONE : find_effect(q, op, &job->row, false);
 }

@@ -28,6 +28,7 @@ struct ctl_filter {
     bool (*accepts)(const void *data, const struct wire_job_row *job);
     const void *data;
     bool searches_errors; /* `grep` does so even without a condition */
+    bool needs_errors;    /* that fails if no member's history can be read */
 };
 
 /* What a list shows and an action takes. */

@@ -261,7 +261,7 @@ static bool visit_page(struct ctl_queue *q,
                               (filter->searches_errors && filter->grep != NULL));
     if (ok && adds_errors) {
         ctl_history_add_errors(ctl_queue_history(q), page.jobs, page.n_jobs);
-        ok = !q->needs_errors || filter->grep == NULL ||
+        ok = !filter->needs_errors || filter->grep == NULL ||
              !ctl_history_coverage(q->history)->exists || ctl_history_check(q->history, q->error);
     }
     bool is_run[WIRE_PAGE_ROWS_MAX];

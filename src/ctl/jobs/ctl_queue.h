@@ -35,7 +35,6 @@ struct ctl_queue {
     bool is_lost;                /* the nodes have not answered a change */
     struct pages *backup;        /* NULL: the leader answers */
     struct ctl_history *history; /* NULL until it is needed */
-    bool needs_errors;           /* a search fails while no member's history can be read */
     uint64_t unsearched;    /* jobs that a search has passed over, whose error text may be lost */
     uint64_t cluster;       /* nodes of another cluster refuse requests that carry this id */
     uint64_t list_until_ns; /* a listing stops early at this monotonic time; 0: never */

@@ -73,7 +73,8 @@ static void write_history(const struct report *r, struct cb_buf *out)
                        counters.dropped);
     metrics_counter_of(
         out, "coolbeans_history_restarts_total",
-        "Times that the history was deleted because it was corrupt or foreign, or the queue needed its space.",
+        "Times that the history was deleted because it was corrupt or foreign, or the "
+        "queue needed its space.",
         counters.restarts);
     metrics_counter_of(out, "coolbeans_error_texts_ignored_total",
                        "Error texts from a connection that had not held the job last.",

@@ -87,13 +87,18 @@ static bool use(struct selection *s, struct ctl_queue *q)
 
 static struct path describe(const struct dashboard_args *a, uint64_t count)
 {
-    return files_path("tube=%s state=%s jobs=%" PRIu64 " grep=%s group=%s%s", a->tube,
-                      a->state != 0 ? ctl_text_state(a->state) : "any", count,
-                      cb_log_quote(a->grep != NULL ? a->grep : "").text,
-                      cb_log_quote(a->group != NULL ? a->group : "").text,
-                      a->condition == CB_CONDITION_NONE     ? ""
-                      : a->condition == CB_CONDITION_FAILED ? " condition=failed"
-                                                            : " condition=retrying");
+    const struct path selection =
+        files_path("tube=%s state=%s jobs=%" PRIu64 " grep=%s group=%s%s", a->tube,
+                   a->state != 0 ? ctl_text_state(a->state) : "any", count,
+                   cb_log_quote(a->grep != NULL ? a->grep : "").text,
+                   cb_log_quote(a->group != NULL ? a->group : "").text,
+                   a->condition == CB_CONDITION_NONE     ? ""
+                   : a->condition == CB_CONDITION_FAILED ? " condition=failed"
+                                                         : " condition=retrying");
+    return a->schedule == NULL && a->kind == 0
+               ? selection
+               : files_path("%s schedule=%s kind=%" PRIu64, selection.text,
+                            cb_log_quote(a->schedule != NULL ? a->schedule : "").text, a->kind);
 }
 
 /* Each step of a count must select the same jobs, or the log would describe others. */

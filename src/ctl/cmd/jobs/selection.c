@@ -64,10 +64,8 @@ bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s)
                 s->tube, n, ctl_text_plural(n));
     }
     if (s->filter.group != NULL && s->condition == CB_CONDITION_FAILED) {
-        fprintf(stderr,
-                "Note: --group does not select the dead letters that have left %s; use --where "
-                "PATH=VALUE.\n",
-                s->tube);
+        fputs("Note: --group misses dead letters in other tubes; use --where PATH=VALUE.\n",
+              stderr);
     }
     const struct ctl_coverage *coverage =
         q->history != NULL ? ctl_history_coverage(q->history) : NULL;
