@@ -23,8 +23,8 @@
 #define NUMBER_TEXT(x) TEXT_OF(x)
 
 /* The exclusive mode needs no mapped file, which a full disk would turn into SIGBUS. Freed pages
- * are overwritten, because bodies hold personal data. Each commit is synced, because a power failure
- * can hit all members at once. */
+ * are overwritten, because bodies hold personal data. Each commit is synced, because a power
+ * failure can hit all members at once. */
 static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA page_size = 8192;"
                                "PRAGMA auto_vacuum = INCREMENTAL;"

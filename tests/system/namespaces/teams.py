@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A team does its work inside its namespace with the same files as any other, and each change names who made it."""
 # runs: docs/operations/namespaces.md#give-a-team-its-own-key
+# runs: docs/operations/namespaces.md#retire-a-namespace
 
 import json
 import re
@@ -103,6 +104,30 @@ def the_dashboard_names_foreign_dead_letters(options):
         equal([counted[key] for key in ("count", "from_outside", "of_symfony")], [1, 1, 0], "the counts")
 
 
+def a_retired_namespace_is_omitted(options):
+    listener = free_address()
+    with Cluster(options, "retire", nodes=1, proxy_args=["--namespace", f"shop={listener}"]) as c:
+        wait_for_level(c)
+        tool = c.tool.using(c.via_nodes)
+        shop = tool.using("--namespace", "shop")
+        tool("policy", "apply", "-", feed=POLICIES)
+        tool("namespace", "set", "shop", "max-jobs=10")
+        shop("policy", "set", "mail", "backoff=1s")
+        shop("schedule", "apply", "-", feed=SCHEDULES)
+        with Client(listener) as client:
+            client.use("reports")
+            client.put(b"stays")
+            client.release(client.reserve_job(client.put(b"becomes a dead letter"))[0])
+        shop("pause", "reports", "7d")
+
+        def listed():
+            return [row["name"] for row in tool.json("namespace", "list")["namespaces"]]
+        check("shop" in listed(), "the namespace is not listed")
+        for command in manual.block("docs/operations/namespaces.md#retire-a-namespace").text.splitlines():
+            tool(*command.split()[1:])
+        until("the namespace is omitted", 10, lambda: "shop" not in listed())
+
+
 def actions(c, who):
     return [re.search(r"action=(\S+)", line)[1] for node in c.names for line in c.lines(node, "operator.action", who)]
 
@@ -164,5 +189,5 @@ def an_earlier_release_is_not_asked(options):
 
 if __name__ == "__main__":
     testing.main([the_same_files_serve_two_namespaces, the_last_entries_are_for_small_namespaces,
-                  the_dashboard_names_foreign_dead_letters, each_change_names_its_author,
-                  an_earlier_release_is_not_asked, manual.check_all_run])
+                  the_dashboard_names_foreign_dead_letters, a_retired_namespace_is_omitted,
+                  each_change_names_its_author, an_earlier_release_is_not_asked, manual.check_all_run])
