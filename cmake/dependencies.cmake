@@ -88,7 +88,8 @@ string(REGEX MATCH "_ZN4absl[A-Za-z0-9_]*SetMutexDeadlockDetectionMode[A-Za-z0-9
 target_compile_definitions(cb_grpc INTERFACE CB_ABSL_SET_DEADLOCK_MODE="${absl_set_mode}")
 # The messages in proto/. In 1.4.0 and before a hostile length overflows (CVE-2022-48468).
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c>=1.4.1)
-find_program(PROTOC_C protoc-c REQUIRED)
+find_program(PROTOC protoc REQUIRED)
+find_program(PROTOC_GEN_C protoc-gen-c REQUIRED)
 # Batches the proxy's writes to its clients.
 pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
 

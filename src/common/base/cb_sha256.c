@@ -1,6 +1,7 @@
 #include "common/base/cb_sha256.h"
 
 #include <nettle/sha2.h>
+#include <nettle/version.h>
 
 #include "common/base/cb_assert.h"
 
@@ -20,5 +21,9 @@ void cb_sha256_labelled(struct cb_span label, struct cb_span bytes, uint8_t out[
     update(&ctx, cb_span(&label_len, 1));
     update(&ctx, label);
     update(&ctx, bytes);
+#if NETTLE_VERSION_MAJOR >= 4
+    sha256_digest(&ctx, out);
+#else
     sha256_digest(&ctx, CB_SHA256_SIZE, out);
+#endif
 }

@@ -16,7 +16,8 @@ set(protos ${proto_dir}/queue.proto ${proto_dir}/cluster.proto ${proto_dir}/jobs
 list(TRANSFORM protos REPLACE "^.*/(.*)proto$" "${generated}/\\1pb-c.c" OUTPUT_VARIABLE sources)
 list(TRANSFORM sources REPLACE "c$" "h" OUTPUT_VARIABLE headers)
 add_custom_command(OUTPUT ${sources} ${headers}
-  COMMAND ${PROTOC_C} --c_out=${generated} -I${proto_dir} -I${CMAKE_CURRENT_SOURCE_DIR} ${protos}
+  COMMAND ${PROTOC} --plugin=${PROTOC_GEN_C} --c_out=${generated}
+    -I${proto_dir} -I${CMAKE_CURRENT_SOURCE_DIR} ${protos}
   DEPENDS ${protos}
   VERBATIM)
 add_library(cb_wire_pb STATIC ${sources})

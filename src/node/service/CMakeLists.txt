@@ -7,7 +7,7 @@ cb_library(nd_service
 # The descriptors that server reflection returns.
 file(GLOB protos ${CMAKE_SOURCE_DIR}/proto/*.proto)
 add_custom_command(OUTPUT descriptors.c
-  COMMAND ${PROTOC_C} --descriptor_set_out=descriptors.pb --proto_path=${CMAKE_SOURCE_DIR}/proto ${protos}
+  COMMAND ${PROTOC} --descriptor_set_out=descriptors.pb --proto_path=${CMAKE_SOURCE_DIR}/proto ${protos}
   COMMAND ${CMAKE_COMMAND} -P ${CMAKE_CURRENT_SOURCE_DIR}/descriptors.cmake
   DEPENDS ${protos} descriptors.cmake
   VERBATIM)
