@@ -4,7 +4,7 @@ set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
-option(CB_TESTS "Build the tests" ON)
+option(CB_TESTS "Build the tests; the presets turn this on" OFF)
 # A new warning of an untested compiler must not stop a user's build. These are Debian 12's and 13's.
 set(is_tested_compiler OFF)
 if("${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION}" MATCHES "^(GNU (12|14)|Clang (14|19))\\.")

@@ -10,7 +10,7 @@ BUILD=$ROOT/build/other-grpc
 
 # The log takes the warnings about other libraries in PREFIX, one for each program.
 mkdir -p "$BUILD"
-cmake -S "$ROOT" -B "$BUILD" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DGRPC_INCLUDE_DIR="$PREFIX/include" \
+cmake -S "$ROOT" -B "$BUILD" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCB_TESTS=ON -DGRPC_INCLUDE_DIR="$PREFIX/include" \
     -DGRPC_LIBRARY="$PREFIX/lib/libgrpc.so" -DGPR_LIBRARY="$PREFIX/lib/libgpr.so" \
     -DABSL_SYNC_LIBRARY="$PREFIX/lib/libabsl_synchronization.so" >"$BUILD/configure.log" 2>&1 ||
     { tail -n 20 "$BUILD/configure.log" && exit 1; }

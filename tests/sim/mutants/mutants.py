@@ -131,7 +131,7 @@ class Tree:
 
     def configure(self):
         run(["cmake", "-S", self.path, "-B", self.build_path, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=RelWithDebInfo",
-             "-DCB_WERROR=OFF", "-DCB_LTO=OFF"], "The copied tree cannot be configured")
+             "-DCB_TESTS=ON", "-DCB_WERROR=OFF", "-DCB_LTO=OFF"], "The copied tree cannot be configured")
 
     def build(self, what):
         run(["ninja", "-C", self.build_path, "-j", str(self.jobs), "coolbeans-sim"], f"{what} does not build")
