@@ -11,6 +11,7 @@ UPGRADE = "operations/upgrade.md#upgrade-the-hosts"
 HALF_WAY = "operations/rollback.md#while-a-member-still-runs-the-old-release"
 ROLL_BACK = "operations/rollback.md#after-all-members-are-upgraded"
 OLD_SPELLING = {"coolbeans member ": "coolbeans "}  # as the page explains for 0.2.0
+NO_POLICIES = {r"rollback\.backup": "rollback.backup --no-policies"}  # likewise
 jobs = {}
 
 
@@ -45,7 +46,7 @@ def after_the_upgrade(a, b, c):
     for host in a, b, c:
         upgrade(host)
     a.wait_for("coolbeans policy set mail max-attempts=5")  # needs the new feature level
-    a.follow(ROLL_BACK, 1)
+    a.follow(ROLL_BACK, 1, replace=NO_POLICIES)
     for host in a, b, c:
         host.follow(ROLL_BACK, 2)
     a.follow(ROLL_BACK, 3)
