@@ -3,9 +3,6 @@
 #include "common/base/cb_math.h"
 #include "ctl/jobs/ctl_record.h"
 
-/* Members convert the cluster's clock by themselves, and so differ on the time of one step. */
-#define SAME_TIME_MS 500
-
 static int rank_of_end(const struct wire_record *r)
 {
     const struct wire_step *end = ctl_record_end(r);
@@ -58,13 +55,17 @@ static const struct wire_record *with_median_time(const struct history_copies *c
     return n > 2 ? sorted[n / 2] : best;
 }
 
-/* An old error text is cut, so only the starts are compared. */
-static bool is_same_step(const struct wire_step *a, const struct wire_step *b)
+/* Times cannot identify a step, because each member converts the cluster's clock by itself. An old
+ * error text is cut, so only the starts are compared. */
+static uint32_t count_alike(const struct wire_step *steps, uint32_t n, const struct wire_step *step)
 {
-    size_t len = cb_min(a->text.len, b->text.len);
-    return a->kind == b->kind && a->attempt == b->attempt &&
-           cb_max(a->at_ms, b->at_ms) - cb_min(a->at_ms, b->at_ms) <= SAME_TIME_MS &&
-           cb_span_eq(cb_span(a->text.ptr, len), cb_span(b->text.ptr, len));
+    uint32_t count = 0;
+    for (const struct wire_step *s = steps; s < steps + n; s++) {
+        size_t len = cb_min(s->text.len, step->text.len);
+        count += s->kind == step->kind && s->attempt == step->attempt &&
+                 cb_span_eq(cb_span(s->text.ptr, len), cb_span(step->text.ptr, len));
+    }
+    return count;
 }
 
 /* Within one millisecond, an error follows the start of its attempt and precedes its end. */
@@ -77,14 +78,11 @@ static bool precedes(const struct wire_step *own, const struct wire_step *added)
     return own->at_ms != added->at_ms ? own->at_ms < added->at_ms : own->kind <= CB_STEP_ERROR;
 }
 
-static void add_if_missing(struct wire_record *r, const struct wire_step *step)
+static void add(struct wire_record *r, const struct wire_step *step)
 {
     uint32_t at = 0;
-    for (uint32_t i = 0; i < r->n_steps; i++) {
-        if (is_same_step(&r->steps[i], step)) {
-            return;
-        }
-        at += at == i && precedes(&r->steps[i], step);
+    while (at < r->n_steps && precedes(&r->steps[at], step)) {
+        at++;
     }
     if (r->steps_dropped == 0 || at > WIRE_RECORD_FIRST_STEPS) { /* else it may be a dropped one */
         wire_record_insert(r, at, step);
@@ -105,8 +103,10 @@ void history_merge(const struct history_copies *copies, struct wire_record *out)
             /* Both have the same put, so its times show how the members' clocks differ. */
             step.at_ms += out->put_ms - other->put_ms;
             /* Without its redrive, an old error would pass for that of a later attempt. */
-            if (step.kind == CB_STEP_ERROR || step.kind == CB_STEP_REDRIVEN) {
-                add_if_missing(out, &step);
+            if ((step.kind == CB_STEP_ERROR || step.kind == CB_STEP_REDRIVEN) &&
+                count_alike(out->steps, out->n_steps, &step) <
+                    count_alike(other->steps, k + 1, &step)) {
+                add(out, &step);
             }
         }
     }
