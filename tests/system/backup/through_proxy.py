@@ -66,6 +66,8 @@ def a_put_that_a_deleted_job_absorbs_is_an_error(net):
         cluster.tool("backup", "backup", cluster.via_nodes)
         (cluster.dir / "unusable").write_text("no certificate\n")
         tool = cluster.tool.using(cluster.via_proxy, COOLBEANS_IDENTITY=cluster.dir / "unusable")
+        tool.refuses("--no-policies", "restore", "backup", "--add")
+        tool = tool.using("--no-policies")
 
         check("as duplicates: 3" in tool("restore", "backup", "--add").stderr, "no warning of jobs that exist")
         client.delete(ids[0])
@@ -88,7 +90,7 @@ def policies_lose_no_restored_job(net):
         ids += [client.put(b"equal") for _ in range(3)]
         cluster.tool("backup", "backup", cluster.via_nodes)
         (cluster.dir / "unusable").write_text("no certificate\n")
-        tool = cluster.tool.using(cluster.via_proxy, COOLBEANS_IDENTITY=cluster.dir / "unusable")
+        tool = cluster.tool.using(cluster.via_proxy, "--no-policies", COOLBEANS_IDENTITY=cluster.dir / "unusable")
 
         client.use("default")
         newer = client.put(b'{"id":1,"v":3}')
