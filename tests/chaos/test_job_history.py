@@ -90,6 +90,8 @@ class Records(unittest.TestCase):
         self.assertFalse(agrees(since_s=13.5))
         self.assertTrue(agrees(record(timeline=SECOND, body_base64=""), since_s=13.5))
         self.assertFalse(agrees(record(timeline=SECOND, body_base64=""), since_s=9))
+        self.assertTrue(agrees(record(body_base64=""), since_s=13.5))  # a member that lags leaves bodies out
+        self.assertFalse(agrees(record(body_base64=""), since_s=9))
         self.assertFalse(agrees(record(timeline=[*SECOND, SECOND[2]]), since_s=20))
 
 

@@ -107,6 +107,10 @@ def body_of(put):
 # ---- one record ----
 
 
+def body_in(record):
+    return base64.b64decode(record["body_base64"]) if "body_base64" in record else (record["body"] or "").encode()
+
+
 def contradiction(seen, record):
     """Returns what is wrong with the record even if steps are missing, or None."""
     put, steps = seen.put_of(record["id"]), record["timeline"]
@@ -114,8 +118,7 @@ def contradiction(seen, record):
         return "no client has put it"
     if (record["tube"], record["size"]) != (put.tube, put.size):
         return "wrong tube or size"
-    body = base64.b64decode(record["body_base64"]) if "body_base64" in record else (record["body"] or "").encode()
-    if (body or steps[0]["step"] == "put") and not seen.is_body(put, body):
+    if (body := body_in(record)) and not seen.is_body(put, body):
         return "wrong body"
     if record["end"] not in (*ENDS, "unknown") or not seen.deletes_of(record["id"], "ok", "unknown"):
         return "no client has caused its end"
@@ -158,6 +161,8 @@ def fits(hold, attempt):
 def omission(seen, record):
     """Returns what is wrong with a record that claims to have every step, or None."""
     holds, attempts = list(seen.holds[record["id"]]), attempts_of(record["timeline"])
+    if not body_in(record):
+        return "its body is missing"
     if attempts is None:
         return "impossible steps"
     if not len(holds) <= record["reserves"] <= len(attempts):
