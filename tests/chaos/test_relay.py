@@ -74,6 +74,7 @@ class Pair:
     def carry(self):
         """One stream of all the data: seconds."""
         with self.socket("h1", socket.SOCK_STREAM) as near, self.socket("h2", socket.SOCK_STREAM) as server:
+            server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # the last stream may still be closing
             server.bind((self.hosts["h2"].address, PORT))
             server.listen()
 

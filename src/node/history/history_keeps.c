@@ -36,7 +36,7 @@ static size_t find(const struct history_keeps *k, struct cb_span name)
 
 static struct history_keep stored_keep(const struct history_keeps *k, struct cb_span name)
 {
-    size_t number = name.len > 0 ? find(k, name) : 0;
+    size_t number = name.len > 0 && k->n > 0 ? find(k, name) : 0;
     return number > 0 ? k->rules[number - 1].keep : (struct history_keep){0};
 }
 

@@ -76,4 +76,5 @@ def a_start_needs_few_syncs(options):
 if __name__ == "__main__":
     parser = testing.parser(__doc__)
     parser.add_argument("--syncs", type=float, nargs="+", default=[0.4, 1, 2.5], help="in seconds")
-    testing.main([a_leader_is_elected, leadership_is_transferred_under_load, a_start_needs_few_syncs], testing.parse(parser))
+    testing.main([a_leader_is_elected, leadership_is_transferred_under_load, a_start_needs_few_syncs],
+                 testing.parse(parser))

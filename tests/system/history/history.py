@@ -223,8 +223,9 @@ def answers_name_what_they_lack(options):
         c.signal("n2", signal.SIGSTOP)
         c.leader()
         found = finished(c, "--timeout", "60s")
-        check(found["history_recording"] and job in [job["id"] for job in found["jobs"]], f"beside a frozen member: {found}")
-        equal([name in found["history_problems"] for name in c.names], [False, True, True], "the members that are named")
+        check(found["history_recording"] and job in [job["id"] for job in found["jobs"]],
+              f"beside a frozen member: {found}")
+        equal([name in found["history_problems"] for name in c.names], [False, True, True], "the named members")
         c.signal("n2", signal.SIGCONT)
 
         c.stop("n1")

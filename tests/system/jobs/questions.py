@@ -194,7 +194,8 @@ def one_box_finds_every_job(options):
             search(page, job)
             page.sees("#job-title", f"Job {job} ")
             equal(page.texts("#job-state small"), [state], "the state")
-            equal(bool(page.texts("#job-retry:enabled")), state in ("failed", "retrying", "delayed"), f"Retry if {state}")
+            equal(bool(page.texts("#job-retry:enabled")), state in ("failed", "retrying", "delayed"),
+                  f"Retry if {state}")
             page.press(Keys.ESCAPE)
         finds(page, 9001, [*ids.values(), deleted])  # no job has this id
         equal(page.value("document.images.length"), 0, "images from an argument")

@@ -67,7 +67,7 @@ def a_resent_batch_is_counted(options):
         with c.client() as client:
             put_buried(client, 5)
             until("the feature level", 30, lambda: c.tool("kick", "default", "--grep", "other", c.via_nodes,
-                                                         code=None).returncode == 0)
+                                                          code=None).returncode == 0)
         leader = c.leader()
         for name in c.names:
             slow(c, name, added_s=2)

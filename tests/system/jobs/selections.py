@@ -181,7 +181,8 @@ class User:
         """The model of a list."""
         tube = self.prefix + s.tube
         names = [job.tube] + [job.origin] * (s.condition == "failed")
-        texts = [job.body, job.decoded] + [job.error_in_origin if self.is_outside(job) else job.error] * bool(s.condition)
+        error = job.error_in_origin if self.is_outside(job) else job.error
+        texts = [job.body, job.decoded] + [error] * bool(s.condition)
         return (any(name == tube if s.tube else name and name.startswith(tube) for name in names)
                 and s.state in (None, "ready" if self.is_outside(job) else job.state)
                 and s.condition in (None, job.condition)
@@ -252,7 +253,8 @@ class User:
             s = dataclasses.replace(s, tube="")
         listed = [row["id"] for row in self.list(s)]
         equal([row["id"] for row in self.pages("jobs", **s.query())], listed, f"the page of {s}")
-        equal([row["id"] for row in self.tool.json("jobs", *s.words(), "--limit", 2)["jobs"]], listed[:2], f"two of {s}")
+        equal([row["id"] for row in self.tool.json("jobs", *s.words(), "--limit", 2)["jobs"]], listed[:2],
+              f"two of {s}")
 
         failed = dataclasses.replace(s, condition="failed")
         rows, failures = self.list(failed)[::-1], self.pages("failures", **failed.query())

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A revoked name loses all its bundles and connections, others notice nothing, and `doctor` shows what is left to do."""
+"""A revoked name loses all its bundles and connections, others notice nothing, and `doctor` shows what is left."""
 # runs: docs/SECURITY.md#revoke-a-bundle:1,2
 
 import os
@@ -50,7 +50,8 @@ def expect(c, *wanted):
     """Waits for exactly these findings about trust, given as "CHECK SUBJECT"."""
     def findings():
         return sorted(f"{f['check']} {'proxy' if '/' in f['subject'] else f['subject']}"
-                      for f in c.tool.json("doctor", c.via_nodes, code=None)["findings"] if f["check"].startswith(CHECKS))
+                      for f in c.tool.json("doctor", c.via_nodes, code=None)["findings"]
+                      if f["check"].startswith(CHECKS))
 
     until(f"the findings {wanted}", SOON_S, lambda: findings() == sorted(wanted), every=0.2)
 
@@ -111,7 +112,8 @@ def a_revocation_is_never_undone(options):
         c.tls.install("empty", bundle=newer, code=1)
         for file in newer, older, c.tls.bundle("n1"):
             c.tls.install("n1", bundle=file)
-        equal([c.tls.identity("n1", role).read_text() for role in ("node", "proxy", "operator")], installed, "the files")
+        equal([c.tls.identity("n1", role).read_text() for role in ("node", "proxy", "operator")], installed,
+              "the files")
 
         # A host that is set up later gets the list with its bundle.
         before = first.read_text()
