@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Measures what tube policies cost, with 64 producers and 64 workers.
 
-    tests/run tests/bench/policies.py [--rounds 5] [--seconds 3] [--tmpfs] [--other BIN]
+    tests/run tests/bench/policies.py [--rounds 5] [--seconds 3] [--tmpfs] [--other BIN [--row NAME]]
 
 Each row is a cluster of its own, and the rounds alternate between them. No limit is reached, and every body is
-different because it starts with a timestamp. The ratio in parentheses compares with the first row. --other adds a
-first row for the programs of another build, such as a release without policies.
+different because it starts with a timestamp. The ratio in parentheses compares with the first row. --other instead
+compares one row with the same row in another build.
 """
 
 import contextlib
@@ -44,17 +44,20 @@ def measure(options, c):
 def main():
     p = rounds.parser(__doc__)
     p.add_argument("--other", type=pathlib.Path, help="the folder of another build's programs")
+    p.add_argument("--row", choices=POLICIES, default="no policy", help="the row that --other compares")
     options = rounds.parse(p)
     with contextlib.ExitStack() as stack:
         clusters = {}
+        rows = {name: (options.bin, *policy) for name, policy in POLICIES.items()}
         if options.other:
-            c = clusters["other build"] = stack.enter_context(rounds.PackagedCluster(options, "policies", start=False))
-            c.bin = options.other.resolve()
+            rows = {f"other build, {options.row}": (options.other.resolve(), *POLICIES[options.row]),
+                    options.row: rows[options.row]}
+        for name, (programs, patterns, keys) in rows.items():
+            c = clusters[name] = stack.enter_context(rounds.PackagedCluster(options, "policies", start=False))
+            c.bin = programs
             c.start_all()
-        for name, (patterns, keys) in POLICIES.items():
-            c = clusters[name] = stack.enter_context(rounds.PackagedCluster(options, "policies"))
-            until("feature level 7", 30, lambda c=c: c.status(c.leader())["level"] >= 7)
             for pattern in patterns:
+                until("feature level 7", 30, lambda c=c: c.status(c.leader())["level"] >= 7)
                 c.tool("policy", "set", pattern, *keys, c.via_nodes)
         results = rounds.alternate(options, clusters, lambda c: measure(options, c))
     rounds.header("policies", *COLUMNS)
