@@ -137,7 +137,7 @@ budget_history(const struct budget_disk *disk, uint64_t file_bytes, bool is_fetc
         2 * disk->reserve + LOG_SLACK + budget_compaction_space(disk) + disk->uncommitted;
     return (struct budget_history){
         .bytes_max = cb_excess(fs_free + file_bytes, others),
-        /* The space of a file that has yielded must not make room for a new one. */
+        /* The space that deleting the file has freed must not go to a new file. */
         .is_low = free < disk->reserve + margin + (file_bytes == 0 ? HISTORY_MARGIN / 2 : 0),
         .must_yield = is_in_the_way(file_bytes, free, disk->reserve, margin) ||
                       (budget_wants_compaction(disk) &&

@@ -213,7 +213,7 @@ def answers_name_what_they_lack(options):
         c.wait_caught_up()
         c.stop("n2")
         shutil.rmtree(c.data["n2"] / "history")
-        time.sleep(2)  # a head start of a second is none
+        time.sleep(2)  # doctor ignores records that are only a second older than the others
         run_job(client, b"b")
         c.start("n2")
         c.wait_caught_up()
