@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each excuse of the simulator has a row on the properties page, and a check that uses it.
+"""Each excuse of the simulator has a row in its README, and a check that uses it.
 
 usage: excuses.py [ROOT] | --self-test
 """
@@ -10,7 +10,7 @@ import re
 import lintlib
 
 TABLE = "tests/sim/sim_excuses.def"
-PAGE = "docs/internals/properties.md"
+PAGE = "tests/sim/README.md"
 DEFINED = re.compile(r"^SIM_EXCUSE\((\w+), (\w+),", re.M)
 DESCRIBED = re.compile(r"^\| (\w+) \| `(\w+)` \| .+\. \|$", re.M)
 USED = re.compile(r"\bSIM_EXCUSE_([a-z]\w*)")

@@ -74,7 +74,7 @@ AMBIGUOUS = {
 # These aliases keep working, but users read only one spelling of each command.
 ALIAS = re.compile(r"""(?:coolbeans|\{tool\}) (?:"\s+")?(add|remove|replace|move|members)\b""")
 
-GLOSSARY = "docs/internals/terms.md"
+GLOSSARY = "src/README.md"
 OLDER_TERMS = re.compile(r"^## Older terms.*?(?=^## |\Z)", re.M | re.S)
 C_TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|^#\s*include[^\n]*|_Static_assert.*?\);|'(?:\\.|[^'\\\n])+'|"""
                      r"""((?:"(?:\\.|[^"\\\n])*"[\s\\]*)+)""", re.M | re.S)

@@ -2,6 +2,8 @@
  * waits until the successor has the whole log, and sends it TimeoutNow.
  *
  * libraft would choose any voter with a complete log. This module ranks them by the health table.
+ * Without a candidate, a stopping leader exits after 1 s, an operator's command retries, and
+ * otherwise the leader stays.
  * Owns:      nothing. The state is in the caller's memory, and starts zeroed.
  * Threads:   the loop's, and never from inside libraft.
  * Errors:    a transfer can fail without notice. The member then stays the leader. */

@@ -21,6 +21,7 @@ POLICY_KEY = re.compile(r"^  ([\w-]+=\S+)((?:\n {6}.*)+)", re.M)
 FLAGS_ONLY = {"config", "check-config", "version", "help"}  # deploy/manual/check.sh tests this list
 # The options of reference/cli.md, by their help, because some commands have a --dir or --nodes of their own.
 SHARED = re.compile(r"\s*(use the (dev )?cluster |limit each wait|do not prompt for|print JSON$|show this help)")
+USUAL_STATUS = " Exit status: 0 done, 1 refused or failed, 4 outcome unknown."  # reference/cli.md has it
 
 
 def output(options, program, *words):
@@ -45,6 +46,7 @@ def options_in(text):
 
 
 def daemon_keys(text):
+    """Returns a row for each key."""
     rows = []
     for short, name, value, help_text in options_in(text):
         meaning, reloads = re.subn(r" \(reloadable\)", "", markdown(help_text))
@@ -53,12 +55,31 @@ def daemon_keys(text):
             rows.append([f"`{name} = {value or 'yes'}`" + (f" (`{short}`)" if short else ""),
                          default[1] or default[2] if default else "", "yes" if reloads else "",
                          meaning[:default.start()] if default else meaning])
-    return table(["key", "default", "reload", "meaning"], rows)
+    return rows
 
 
-def command(name, text):
+def option_list(name, text, first_use):
+    """Lists a command's options. One that an earlier command has with the same help refers to that command."""
+    own, repeated = [], {}
+    for short, flag, value, help_text in options_in(text):
+        earlier = first_use.setdefault((flag, markdown(help_text)), name)
+        if SHARED.match(help_text) or flag == "namespace":
+            continue
+        if earlier == name:
+            own.append(f"- `{short + ', ' if short else ''}--{flag}{' ' + value if value else ''}`: "
+                       f"{markdown(help_text)}\n")
+        else:
+            repeated.setdefault(earlier, []).append(f"`--{flag}`")
+    return "".join(own + [f"- {', '.join(flags)}: as for [{earlier}](#coolbeans-{earlier.replace(' ', '-')})\n"
+                          for earlier, flags in repeated.items()])
+
+
+def command(name, text, first_use):
     usage, _, text = text.partition("\nExamples:")[0].partition("\n")
-    parts = [f"### coolbeans {name}\n", f"```text\n{usage}\n```\n"]
+    arguments = usage.partition("[OPTION...]")[2]
+    if "namespace" in (flag for _, flag, _, _ in options_in(text)):
+        arguments = "[--namespace NAME]" + arguments
+    parts = [f"### coolbeans {name}\n"] + [f"Arguments: `{arguments.strip()}`\n"] * bool(arguments)
     for paragraph in filter(str.strip, OPTION.sub("", text).split("\n\n")):
         if POLICY_KEY.search(paragraph):
             parts.append("The page on policies lists [the keys](policies.md#keys).\n")
@@ -67,18 +88,17 @@ def command(name, text):
         elif "\n  " in "\n" + paragraph:
             parts.append(f"```text\n{paragraph.strip(chr(10))}\n```\n")
         else:
-            parts.append(markdown(paragraph) + "\n")
-    own = [f"- `{short + ', ' if short else ''}--{flag}{' ' + value if value else ''}`: {markdown(help_text)}\n"
-           for short, flag, value, help_text in options_in(text) if not SHARED.match(help_text)]
-    return "\n".join(parts + ["".join(own)] * bool(own)) + "\n"
+            parts.append(markdown(paragraph).removesuffix(USUAL_STATUS) + "\n")
+    return "\n".join(filter(None, [*parts, option_list(name, text, first_use)])) + "\n"
 
 
 def commands(options):
-    listed, text = [], ""
+    listed, text, first_use = [], "", {}
     for title, rows in re.findall(r"^(\w.*):\n((?:  .*\n)+)", output(options, "coolbeans", "help", "--all"), re.M):
         names = re.findall(r"^  (\S+(?: \S+)?)  ", rows, re.M)
         text += f"## {title}\n\n"
-        text += "".join(command(name, output(options, "coolbeans", "help", *name.split())) for name in names)
+        for name in names:
+            text += command(name, output(options, "coolbeans", "help", *name.split()), first_use)
         listed += names
     described = json.loads(output(options, "coolbeans", "help", "--json"))["commands"]
     equal(listed, [entry["name"] for entry in described], "the commands")
@@ -90,7 +110,9 @@ def families(page):
     found = {}
     for name, meaning, kind, samples in re.findall(r"^# HELP (\S+) (.*)\n# TYPE \S+ (\w+)\n((?:\w.*\n)+)", page, re.M):
         labels = [label for label in re.findall(r'(\w+)="', samples.partition("\n")[0]) if label != "le"]
-        found[name] = [f"`{name}`" + (f" ({', '.join(labels)})" if labels else ""), kind, markdown(meaning)]
+        equal(kind == "counter", name.endswith("_total"), f"whether {name} is a counter")
+        found[name] = [f"`{name}`" + (f" ({', '.join(labels)})" if labels else ""),
+                       markdown(meaning) + " A histogram." * (kind == "histogram")]
     return found
 
 
@@ -128,13 +150,20 @@ def generate(options):
     keys = POLICY_KEY.findall(output(options, "coolbeans", "help", "policy", "set"))
     equal(len(keys), (ROOT / "src/common/base/cb_policy.def").read_text().count("\nCB_POLICY_KEY("), "policy keys")
 
+    of_node, of_proxy = (daemon_keys(output(options, name, "--help")) for name in ("coolbeans-node", "coolbeans-proxy"))
+
+    def settings(rows):
+        return table(["key", "default", "reload", "meaning"], rows)
+
     def metrics(names):
-        return table(["metric (labels)", "type", "meaning"], [(node | proxy)[name] for name in sorted(names)])
+        return table(["metric (labels)", "meaning"], [(node | proxy)[name] for name in sorted(names)])
     return {"commands": commands(options),
             "policy keys": table(["key", "meaning"], [[f"`{key}`", markdown(text)] for key, text in keys]),
             "node metrics": metrics(node.keys() - proxy), "proxy metrics": metrics(proxy.keys() - node),
             "shared metrics": metrics(node.keys() & proxy),
-            **{name: daemon_keys(output(options, name, "--help")) for name in ("coolbeans-node", "coolbeans-proxy")}}
+            "both daemons": settings(row for row in of_node if row in of_proxy),
+            "coolbeans-node": settings(row for row in of_node if row not in of_proxy),
+            "coolbeans-proxy": settings(row for row in of_proxy if row not in of_node)}
 
 
 def the_reference_is_current(options):
