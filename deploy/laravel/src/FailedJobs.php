@@ -179,7 +179,7 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
         Client::checked($queue->getQueue($row->queue));
         $id = self::idOf($row);
         $job = self::jobOf($row, $queue->client);
-        if ($job !== null && ($job['state'] !== 'buried' || !self::deleteIfBuried($id, $queue->client))) {
+        if ($job !== null && ($job['state'] !== 'buried' || !self::deleteIfBuried($job, $queue->client))) {
             throw new RuntimeException(
                 "Cannot replace job {$id} with the failed job {$row->id}, because it is no longer buried. "
                 . "Run 'coolbeans show {$id}'."
@@ -233,20 +233,45 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
     private function deleteBuried(?object $row): void
     {
         $client = $row === null ? null : $this->queueOf($row)?->client;
-        if ($client !== null && (self::jobOf($row, $client)['state'] ?? null) === 'buried') {
-            self::deleteIfBuried(self::idOf($row), $client);
+        $job = $client === null ? null : self::jobOf($row, $client);
+        if ($job !== null && $job['state'] === 'buried') {
+            self::deleteIfBuried($job, $client);
         }
     }
 
-    /** Deletes a job that was buried a moment ago. Returns false if another client has taken or deleted it since. */
-    private static function deleteIfBuried(int $id, Client $client): bool
+    /**
+     * Deletes a job that was buried a moment ago. Returns false if another client has taken or deleted it since.
+     *
+     * @param array<string, string> $job
+     */
+    private static function deleteIfBuried(array $job, Client $client): bool
     {
-        $reply = $client->request("delete-if {$id} buried");
-        if ($reply->word === 'UNKNOWN_COMMAND') { // in a namespace, or on beanstalkd
-            $reply = $client->request("delete {$id}");
+        $reply = $client->request("delete-if {$job['id']} buried");
+        if ($reply->word === 'UNKNOWN_COMMAND') { // in a namespace
+            $client->useTube($job['tube']);
+            $reply = $client->request("delete-here-if {$job['id']} buried");
         }
 
-        return $reply->expect('DELETED', 'NOT_FOUND')->word === 'DELETED';
+        return $reply->word === 'UNKNOWN_COMMAND'
+            ? self::reserveAndDelete($job, $client)
+            : $reply->expect('DELETED', 'NOT_FOUND')->word === 'DELETED';
+    }
+
+    /**
+     * Does the same on beanstalkd, or in a namespace of an older proxy. No other client can change a reserved job.
+     *
+     * @param array<string, string> $job
+     */
+    private static function reserveAndDelete(array $job, Client $client): bool
+    {
+        if ($client->request("reserve-job {$job['id']}")->expect('RESERVED', 'NOT_FOUND')->word === 'NOT_FOUND') {
+            return false;
+        }
+        $now = $client->stats('job', $job['id']) ?? $job;
+        $isSame = $now['kicks'] === $job['kicks'] && (int) $now['reserves'] === (int) $job['reserves'] + 1;
+        $reply = $client->request($isSame ? "delete {$job['id']}" : "release {$job['id']} {$now['pri']} 0");
+
+        return $reply->expect('DELETED', 'RELEASED', 'NOT_FOUND')->word === 'DELETED';
     }
 
     /** Returns a query of a database provider's table. Its method is protected in older versions of Laravel. */

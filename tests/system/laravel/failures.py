@@ -4,6 +4,7 @@
 import socket
 
 from cbtest import testing
+from cbtest.beanstalk import Client
 from cbtest.laravel import PATIENCE_S, WORK, application
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
@@ -159,13 +160,45 @@ def serve_retry(app, replies):
 def an_overtaken_retry_keeps_the_row(options):
     with application(options) as app:
         [job] = app.fail("typo")
-        body, stats = app.client.peek(job)[1].decode(), "tube: jobs\nstate: buried\nttr: 90\n"
+        body, stats = app.client.peek(job)[1].decode(), f"id: {job}\ntube: jobs\nstate: buried\nttr: 90\n"
         buried = [f"FOUND {job} {len(body)}\r\n{body}", f"OK {len(stats)}\r\n{stats}"]
         commands = serve_retry(app, [*buried, *["NOT_FOUND"] * 3, "USING jobs", "OUT_OF_MEMORY"])
         equal((commands[-1], len(app.rows())), ("put", 1), "the last command and the rows, after a delete overtook")
         edit(app, "typo", "good")
         commands = serve_retry(app, [*buried * 2, "NOT_FOUND"])
         equal((commands[-1], len(app.rows())), ("delete-if", 1), "the last command and the rows, after a kick overtook")
+
+
+def forget_beside_a_kick(app, address, job):
+    """Runs `queue:forget` through a relay that kicks the job right after the command has seen it buried."""
+    with socket.create_server(("127.0.0.1", 0)) as server, Client(address) as upstream:
+        server.settimeout(PATIENCE_S)
+        app.connect(f"127.0.0.1:{server.getsockname()[1]}")
+        app.start("forget", "queue:forget", app.rows()[-1])
+        with server.accept()[0] as peer, peer.makefile("rb") as lines:
+            for line in lines:
+                upstream.send(line)
+                reply = upstream.raw_reply()
+                if b"state: buried" in reply:
+                    upstream.kick_job(job)
+                peer.sendall(reply)
+        app.wait("forget")
+        equal(upstream.stats_job(job)["state"], "ready", "the kicked job")
+    app.connect(address)
+
+
+def forget_spares_a_kicked_job(options):
+    shop, plain = free_address(), free_address()
+    with (application(options, proxy_args=["--namespace", f"shop={shop}"]) as app,
+          app.c.beanstalkd("plain", address=plain, binlog=False)):
+        for address in app.c.proxies["p1"], shop, plain:
+            app.connect(address)
+            forgotten, kicked = app.fail("forgotten", "kicked")
+            forget_beside_a_kick(app, address, kicked)
+            app.artisan("queue:forget", app.rows()[0])
+            with Client(address) as client:
+                client.ask(f"stats-job {forgotten}", "NOT_FOUND")
+                client.delete(kicked)
 
 
 def pruning_reads_old_rows_in_chunks(options):
@@ -340,7 +373,7 @@ def namespaces_need_read(options):
 if __name__ == "__main__":
     testing.main([failure_buries_and_blocks, locks_and_batches_work, limits_count_afresh, deadlines_count_afresh,
                   rows_follow_their_jobs, a_retry_honors_the_row, a_failed_replacement_keeps_the_row,
-                  an_overtaken_retry_keeps_the_row, pruning_reads_old_rows_in_chunks,
+                  an_overtaken_retry_keeps_the_row, forget_spares_a_kicked_job, pruning_reads_old_rows_in_chunks,
                   only_buried_jobs_are_forgotten, reused_ids_are_left_alone,
                   racing_retries_run_once, a_slow_retry_keeps_the_next_failure, a_kick_overtakes_the_row,
                   a_refused_replacement_overtakes_the_worker, workers_outlive_their_connections, a_timeout_buries,

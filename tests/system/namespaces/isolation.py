@@ -48,7 +48,7 @@ COMMANDS = {
     "bury-if": ("{id} ready", "", "UNKNOWN_COMMAND"),
     "kick-if": ("100 buried", "", "UNKNOWN_COMMAND"),
     "delete-here": ("{id}", "", "UNKNOWN_COMMAND"),
-    "delete-here-if": ("{id} ready", "", "UNKNOWN_COMMAND"),
+    "delete-here-if": ("{id} ready", "work", "NOT_FOUND"),
 }
 FOREIGN_TUBES = ["default", "secret", "blog/default", "blog/secret", "shopping/secret", "shop", "shop/"]
 GUESSES = ["secret", "blog/secret", "../blog/secret", "/blog/secret", "shop"]
