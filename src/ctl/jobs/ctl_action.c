@@ -8,7 +8,6 @@
 #include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
-#include "ctl/client/ctl_policies.h"
 
 _Static_assert(CTL_BATCH_MAX <= CB_OPERATIONS_MAX, "a batch is one call");
 _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
@@ -18,9 +17,10 @@ _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
 
 struct entry {
     uint64_t id, place;
-    uint32_t kicks, body_hash;
-    uint32_t tube;  /* the offset of its name in `tubes` */
-    uint32_t state; /* that it must still have; 0: any that the operation can change */
+    uint32_t kicks;
+    uint32_t body_hash; /* that it must still have; 0: any */
+    uint32_t tube;      /* the offset of its name in `tubes` */
+    uint32_t state;     /* that it must still have; 0: any that the operation can change */
 };
 
 /* ---- the list ---- */
@@ -64,8 +64,16 @@ static uint32_t add_tube(struct ctl_action *a, struct cb_span name)
     return (uint32_t)at;
 }
 
-static void
-add(struct ctl_action *a, const struct wire_job_row *job, const char *tube, bool keeps_state)
+static uint32_t hash_of(const struct wire_job_row *job)
+{
+    return (uint32_t)cb_hash(job->body.ptr, job->body.len) | 1;
+}
+
+static void add(struct ctl_action *a,
+                const struct wire_job_row *job,
+                struct cb_span tube,
+                bool keeps_state,
+                bool keeps_body)
 {
     /* A waiting worker gets the first job of a group that becomes ready, and also the next one when
      * the first is deleted. So a group is deleted from its end. */
@@ -73,8 +81,8 @@ add(struct ctl_action *a, const struct wire_job_row *job, const char *tube, bool
     const struct entry e = {.id = job->id,
                             .place = is_reversed ? UINT64_MAX - job->place : job->place,
                             .kicks = (uint32_t)job->kicks,
-                            .body_hash = (uint32_t)cb_hash(job->body.ptr, job->body.len),
-                            .tube = add_tube(a, job->tube.len > 0 ? job->tube : cb_span_str(tube)),
+                            .body_hash = keeps_body ? hash_of(job) : 0,
+                            .tube = add_tube(a, tube),
                             .state = keeps_state ? (uint32_t)job->state : 0};
     cb_buf_append(&a->jobs, &e, sizeof(e));
     a->count++;
@@ -100,7 +108,9 @@ static void choose(void *data, const struct wire_job_row *job)
         return;
     }
     if (can_change(a->op, job)) {
-        add(a, job, s->tube, s->state != 0 || s->condition != CB_CONDITION_NONE);
+        struct cb_span tube = job->tube.len > 0 ? job->tube : cb_span_str(s->tube);
+        add(a, job, tube, s->state != 0 || s->condition != CB_CONDITION_NONE,
+            !has_left && ctl_policies_source(&a->policies, tube, CB_POLICY_ON_DUPLICATE) != NULL);
     } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
         bool is_outside = l->is_in_namespace && job->cause != CB_CAUSE_EXCEPTION;
@@ -129,19 +139,13 @@ static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_
             "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
         return false;
     }
-    if (a->op == CB_OP_JOB_DELETE && ctl_filter_needs_bodies(&s->filter)) {
-        struct ctl_policies all = {0};
-        bool ok = ctl_policies_read(q->leader, &all);
-        a->checks_bodies =
-            ctl_policies_source(&all, cb_span_str(s->tube), CB_POLICY_ON_DUPLICATE) != NULL;
-        ctl_policies_fini(&all);
-        return ok;
+    if (a->op == CB_OP_JOB_DELETE) {
+        return !ctl_filter_needs_bodies(&s->filter) || ctl_policies_read(q->leader, &a->policies);
     }
-    return a->op == CB_OP_JOB_DELETE ||
-           (a->op == CB_OP_REDRIVE
-                ? ctl_admin_check_release(q->leader, q->targets, a->op, "redriving jobs")
-                : ctl_admin_check_level(q->leader, q->targets, cb_op_specs[a->op].level,
-                                        "burying or kicking a selection"));
+    return a->op == CB_OP_REDRIVE
+               ? ctl_admin_check_release(q->leader, q->targets, a->op, "redriving jobs")
+               : ctl_admin_check_level(q->leader, q->targets, cb_op_specs[a->op].level,
+                                       "burying or kicking a selection");
 }
 
 bool ctl_action_list(struct ctl_action *a,
@@ -157,10 +161,11 @@ bool ctl_action_list(struct ctl_action *a,
     query.from = a->from;
     query.body_bytes = ctl_filter_needs_bodies(&s.filter) ? CB_JOB_SIZE_MAX : 0;
     s.filter.needs_errors = true;
-    bool ok = (a->from != 0 ||
-               (prepare(a, q, &s) && ctl_queue_check_selection(q, &s, &row, &a->below_id))) &&
-              ctl_queue_select(q, &query, &s.filter, a->below_id, choose,
-                               &(struct listing){a, &s, q->targets->ns != NULL});
+    bool ok =
+        a->from != 0 || (prepare(a, q, &s) && ctl_queue_check_selection(q, &s, &row, &a->below_id));
+    s.filter.below_id = a->below_id;
+    ok = ok && ctl_queue_grep(q, &query, &s.filter, UINT64_MAX, choose,
+                              &(struct listing){a, &s, q->targets->ns != NULL});
     a->from = query.from;
     if (a->from == 0 && a->limit != 0 && a->count > a->limit) {
         cb_sort(a->jobs.base, a->count, sizeof(struct entry), by_place);
@@ -187,6 +192,7 @@ void ctl_action_fini(struct ctl_action *a)
 {
     cb_buf_fini(&a->jobs);
     cb_buf_fini(&a->tubes);
+    ctl_policies_fini(&a->policies);
 }
 
 /* ---- deleting through a proxy ---- */
@@ -330,24 +336,50 @@ apply_by_nodes(struct ctl_action *a, struct ctl_queue *q, const struct entry *jo
     return ok && !is_full;
 }
 
+/* Returns the job's state if it still has the listed body, and otherwise 0. */
+static uint32_t state_if_same(struct ctl_queue *q, const struct entry *e, bool *ok)
+{
+    struct ctl_job now;
+    if (q->access->read(q, e->id, true, &now)) {
+        return hash_of(&now.row) == e->body_hash ? (uint32_t)now.row.state : 0;
+    }
+    *ok = q->is_missing;
+    cb_buf_consume(q->error, *ok ? cb_buf_len(q->error) : 0);
+    return 0;
+}
+
+/* Under on-duplicate=update a put can replace the body of a waiting job, but not that of a buried
+ * one. So the job is buried for the last check, and kicked if a put was faster. */
+static bool delete_unless_updated(struct ctl_action *a, struct ctl_queue *q, struct entry e)
+{
+    struct ctl_action hold = {.op = CB_OP_JOB_BURY, .tubes = a->tubes};
+    bool ok = true;
+    uint32_t state = state_if_same(q, &e, &ok);
+    e.state = e.state != 0 ? e.state : state;
+    ok = ok && (state == 0 || apply_by_nodes(&hold, q, &e, 1));
+    if (!ok || hold.done == 0) {
+        return ok;
+    }
+    hold.op = CB_OP_JOB_KICK;
+    e.state = CB_STATE_BURIED;
+    bool is_same = state_if_same(q, &e, &ok) != 0;
+    return ok && apply_by_nodes(is_same ? a : &hold, q, &e, 1);
+}
+
 bool ctl_action_apply(struct ctl_action *a, struct ctl_queue *q, uint64_t most)
 {
     const struct entry *jobs = first_entry(a);
     size_t n = 0;
     most = cb_min(cb_min(most, CTL_BATCH_MAX), cb_buf_len(&a->jobs) / sizeof(*jobs));
-    while (n < most && jobs[n].tube == jobs->tube) {
+    bool ok = true, checks_bodies = most > 0 && jobs->body_hash != 0;
+    while (ok && n < most && jobs[n].tube == jobs->tube &&
+           (jobs[n].body_hash != 0) == checks_bodies) {
+        ok = !checks_bodies || delete_unless_updated(a, q, jobs[n]);
         n++;
     }
-    bool ok = true, uses_proxy = a->op == CB_OP_JOB_DELETE && !q->targets->uses_nodes;
-    for (size_t i = 0, step = a->checks_bodies ? 1 : n; ok && i < n; i += step) {
-        struct ctl_job now;
-        if (a->checks_bodies && !q->access->read(q, jobs[i].id, true, &now)) {
-            ok = q->is_missing;
-            cb_buf_consume(q->error, ok ? cb_buf_len(q->error) : 0);
-        } else if (!a->checks_bodies ||
-                   (uint32_t)cb_hash(now.row.body.ptr, now.row.body.len) == jobs[i].body_hash) {
-            ok = (uses_proxy ? delete_by_proxy : apply_by_nodes)(a, q, jobs + i, step);
-        }
+    if (n > 0 && !checks_bodies) {
+        bool uses_proxy = a->op == CB_OP_JOB_DELETE && !q->targets->uses_nodes;
+        ok = (uses_proxy ? delete_by_proxy : apply_by_nodes)(a, q, jobs, n);
     }
     cb_buf_consume(&a->jobs, ok ? n * sizeof(*jobs) : 0);
     return ok;
@@ -359,7 +391,7 @@ bool ctl_action_on_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job 
 {
     struct ctl_action a = {.op = op};
     if (can_change(op, &job->row)) {
-        add(&a, &job->row, job->tube, true);
+        add(&a, &job->row, cb_span_str(job->tube), true, false);
     }
     bool ok =
         (a.count == 0 || prepare(&a, q, &(struct ctl_selection){0})) && ctl_action_apply(&a, q, 1);

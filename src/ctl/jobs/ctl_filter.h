@@ -24,6 +24,7 @@ struct ctl_filter {
     const char *schedule; /* that put the job, as the history knows; NULL: any */
     struct ctl_filter_field fields[CB_OPTION_LIST_MAX];
     size_t n_fields;
+    uint64_t below_id; /* 0: any. It ends a listing from the oldest job while producers continue. */
     /* NULL: any. It gets a listed job with its body and its error text. */
     bool (*accepts)(const void *data, const struct wire_job_row *job);
     const void *data;

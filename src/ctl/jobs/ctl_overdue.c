@@ -95,7 +95,8 @@ bool ctl_overdue_count(struct ctl_queue *q,
         }
         struct wire_job_query query = {.min_age_ms = lifetime_ms(t.after.policy)};
         (void)snprintf(query.tube, sizeof(query.tube), "%.*s", CTL_TEXT(row->name));
-        ok = ctl_queue_select(q, &query, &(struct ctl_filter){0}, tubes.next_id, count, &t);
+        const struct ctl_filter filter = {.below_id = tubes.next_id};
+        ok = ctl_queue_grep(q, &query, &filter, UINT64_MAX, count, &t);
         if (t.jobs > 0 && out->tubes++ == 0) {
             memcpy(out->first_tube, query.tube, sizeof(query.tube));
         }

@@ -268,10 +268,11 @@ static bool visit_page(struct ctl_queue *q,
     ok = ok && (filter->schedule == NULL ||
                 ctl_history_find_runs(ctl_queue_history(q), page.jobs, page.n_jobs,
                                       filter->schedule, is_run, q->error));
+    uint64_t below_id = filter->below_id != 0 ? filter->below_id : UINT64_MAX;
     uint32_t i = 0;
     for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
-        if ((filter->schedule == NULL || is_run[i]) &&
+        if (job->id < below_id && (filter->schedule == NULL || is_run[i]) &&
             ctl_filter_matches(filter, job->body, job->size, job->error) &&
             (filter->accepts == NULL || filter->accepts(filter->data, job))) {
             job->body.len = cb_min(job->body.len, query->body_bytes);
@@ -282,7 +283,7 @@ static bool visit_page(struct ctl_queue *q,
         }
     }
     ok = ok && (i == page.n_jobs || cut_page(q, sent, i, &page));
-    query->from = page.next;
+    query->from = filter->below_id != 0 && page.next >= below_id ? 0 : page.next;
     wire_job_page_fini(&page);
     return ok;
 }
@@ -311,39 +312,6 @@ bool ctl_queue_jobs(
     struct ctl_queue *q, struct wire_job_query *query, uint64_t limit, ctl_job_fn visit, void *data)
 {
     return ctl_queue_grep(q, query, &(struct ctl_filter){0}, limit, visit, data);
-}
-
-struct selection {
-    uint64_t below_id;
-    ctl_job_fn visit;
-    void *data;
-};
-
-static void visit_if_older(void *data, const struct wire_job_row *job)
-{
-    const struct selection *s = data;
-    if (job->id < s->below_id) {
-        s->visit(s->data, job);
-    }
-}
-
-bool ctl_queue_select(struct ctl_queue *q,
-                      struct wire_job_query *query,
-                      const struct ctl_filter *filter,
-                      uint64_t below_id,
-                      ctl_job_fn visit,
-                      void *data)
-{
-    struct selection s = {.below_id = below_id, .visit = visit, .data = data};
-    uint64_t limit = UINT64_MAX;
-    query->order = WIRE_ORDER_OLDEST;
-    do {
-        if (!visit_page(q, query, filter, &limit, visit_if_older, &s)) {
-            return false;
-        }
-        query->from = query->from < below_id ? query->from : 0;
-    } while (query->from != 0 && ctl_queue_has_time(q));
-    return true;
 }
 
 void ctl_queue_explain(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *job)

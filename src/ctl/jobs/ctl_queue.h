@@ -85,14 +85,6 @@ CB_MUST_USE bool ctl_queue_grep(struct ctl_queue *q,
                                 uint64_t limit,
                                 ctl_job_fn visit,
                                 void *data);
-/* Visits every such job with an id below `below_id`, oldest first. So it ends although producers
- * keep putting. `query->from` is 0 afterwards, unless the listing has stopped early. */
-CB_MUST_USE bool ctl_queue_select(struct ctl_queue *q,
-                                  struct wire_job_query *query,
-                                  const struct ctl_filter *filter,
-                                  uint64_t below_id,
-                                  ctl_job_fn visit,
-                                  void *data);
 
 /* Returns false once a listing must stop early. */
 bool ctl_queue_has_time(const struct ctl_queue *q);

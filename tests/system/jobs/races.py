@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """clear, kick and bury change only jobs that are in the expected state when the command is applied."""
 
+import itertools
 import json
 import os
 import pty
@@ -9,6 +10,7 @@ import threading
 import time
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 from cbtest import testing
 from cbtest.cluster import DIRECT, Cluster
@@ -59,6 +61,33 @@ def clear_keeps_a_job_that_got_another_body(options):
                 os.write(keyboard, b"y\n")
                 equal(json.loads(clear.stdout.read()), {"deleted": 2}, "its output")
             equal(client.peek(updated)[1], b'{"id":0,"v":"good"}', "the body")
+
+
+def clear_keeps_a_job_that_is_updated_meanwhile(options):
+    bodies, stop = {}, threading.Event()
+
+    def alternate(client):
+        """Uses each key until its job is gone, so that no later put supersedes a job."""
+        key, last = 0, None
+        for value in itertools.takewhile(lambda _: not stop.is_set(), itertools.cycle(["bad", "good"])):
+            job = client.put(json.dumps({"id": key, "v": value}).encode())
+            bodies[job] = value
+            key, last = (key, job) if last in (None, job) else (key + 1, None)
+
+    with Cluster(options, "updating", nodes=1) as c, c.client() as client:
+        until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
+        c.tool("policy", "set", "default", "unique=json:id", "on-duplicate=update", c.via_nodes)
+        with ThreadPoolExecutor() as pool:
+            producer = pool.submit(alternate, client)
+            try:
+                for via in [c.via_nodes, c.via_proxy] * 30:
+                    c.tool("clear", "default", "--where", "v=bad", "--yes", via)
+            finally:
+                stop.set()
+            producer.result()
+        c.tool("clear", "default", "--where", "v=bad", "--yes", c.via_nodes)
+        equal({job["id"]: job["state"] for job in c.tool.json("jobs", "default", "--limit", 0, c.via_nodes)},
+              {job: "ready" for job, value in bodies.items() if value == "good"}, "the remaining jobs")
 
 
 def a_resent_batch_is_counted(options):
@@ -153,5 +182,5 @@ def beanstalkd_has_no_conditional_commands(options):
 
 if __name__ == "__main__":
     testing.main([clear_deletes_only_what_it_counted, clear_keeps_a_job_that_got_another_body,
-                  a_resent_batch_is_counted, the_dashboard_counts_in_steps, two_kicks_leave_delayed_jobs,
-                  bury_never_reserves, beanstalkd_has_no_conditional_commands])
+                  clear_keeps_a_job_that_is_updated_meanwhile, a_resent_batch_is_counted, the_dashboard_counts_in_steps,
+                  two_kicks_leave_delayed_jobs, bury_never_reserves, beanstalkd_has_no_conditional_commands])
