@@ -66,3 +66,53 @@ void settings_set(struct cb_buf *text, const char *key, const char *value)
     append(text, key, value);
     cb_buf_fini(&old);
 }
+
+/* ---- an environment file, by systemd.exec(5) ---- */
+
+static const uint8_t *skip(const uint8_t *p, const uint8_t *end, const char *characters)
+{
+    while (p < end && *p != '\0' && strchr(characters, *p) != NULL) {
+        p++;
+    }
+    return p;
+}
+
+/* Appends a value without its quotes and line continuations. Returns its end. */
+static const uint8_t *read_value(const uint8_t *p, const uint8_t *end, struct cb_buf *out)
+{
+    uint8_t quote = p < end && (*p == '"' || *p == '\'') ? *p++ : 0;
+    for (; p < end && (quote != 0 || *p != '\n'); p++) {
+        bool is_escaped = *p == '\\' && quote != '\'' && p + 1 < end;
+        p += is_escaped;
+        if (!is_escaped && *p == quote) {
+            quote = 0;
+        } else if (!is_escaped || *p != '\n') {
+            cb_buf_append(out, p, 1);
+        }
+    }
+    return p;
+}
+
+void settings_get_variable(struct cb_span environment, const char *name, struct cb_buf *out)
+{
+    struct cb_buf value = CB_BUF_NULL;
+    const uint8_t *p = environment.ptr;
+    const uint8_t *end = environment.len > 0 ? p + environment.len : p;
+    while ((p = skip(p, end, " \t\r\n")) != end) {
+        const uint8_t *key = p;
+        bool is_comment = *p == '#' || *p == ';';
+        while (p < end && *p != '\n' && (is_comment || *p != '=')) {
+            p++;
+        }
+        if (p < end && *p == '=') {
+            bool is_ours = (size_t)(p - key) >= strlen(name) &&
+                           memcmp(key, name, strlen(name)) == 0 &&
+                           skip(key + strlen(name), p, " \t") == p;
+            struct cb_buf *to = is_ours ? out : &value;
+            cb_buf_clear(to); /* the last assignment wins */
+            p = read_value(skip(p + 1, end, " \t"), end, to);
+        }
+    }
+    cb_buf_append(out, "", 1);
+    cb_buf_fini(&value);
+}

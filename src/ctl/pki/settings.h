@@ -18,6 +18,8 @@ struct setting {
 struct setting settings_get(struct cb_span text, const char *key);
 /* In the place of the lines with that key, or at the end. An empty value removes them. */
 void settings_set(struct cb_buf *text, const char *key, const char *value);
+/* Appends the value of a variable in the text of a systemd environment file, and a NUL. */
+void settings_get_variable(struct cb_span environment, const char *name, struct cb_buf *out);
 
 /* Takes a line, with its ending, off `rest`, which is not empty. */
 struct cb_span settings_take_line(struct cb_span *rest);

@@ -116,6 +116,13 @@ def mistakes(options):
         make_mistakes(c)
 
 
+def install_checks_the_flags_of_the_service(options):
+    with Cluster(options, "flags", nodes=1, tls=True, start=False) as c:
+        for text, code in [("--bad\nPROXY_OPTIONS=-V", 0), ("-V\nPROXY_OPTIONS=--bad", 1), ('"-V \\\n --bad"', 1)]:
+            (c.tls.etc("n1") / "proxy.env").write_text(f"PROXY_OPTIONS={text}\n")
+            c.tls.install("n1", code=code)
+
+
 def make_mistakes(c):
     c.tool("cluster", "bundle", "--dir", "shop", "proxy", "web")
     (c.dir / "half").write_bytes(c.tls.bundle("n1").read_bytes()[:-700])
@@ -152,4 +159,5 @@ def make_mistakes(c):
 
 
 if __name__ == "__main__":
-    testing.main([life, a_directory, mistakes])
+    testing.main([install_checks_the_flags_of_the_service,
+              life, a_directory, mistakes])

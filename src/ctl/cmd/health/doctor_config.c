@@ -13,59 +13,8 @@
 #include "ctl/pki/settings.h"
 
 #define PROGRAM "coolbeans-node"
-#define VARIABLE "NODE_OPTIONS"
 #define ARGUMENTS_MAX 128
 #define ADVICE "; fix that, or use --skip-config-check"
-
-/* ---- node.env, by systemd.exec(5) ---- */
-
-static const uint8_t *skip(const uint8_t *p, const uint8_t *end, const char *characters)
-{
-    while (p < end && *p != '\0' && strchr(characters, *p) != NULL) {
-        p++;
-    }
-    return p;
-}
-
-/* Appends a value without its quotes and line continuations. Returns its end. */
-static const uint8_t *read_value(const uint8_t *p, const uint8_t *end, struct cb_buf *out)
-{
-    uint8_t quote = p < end && (*p == '"' || *p == '\'') ? *p++ : 0;
-    for (; p < end && (quote != 0 || *p != '\n'); p++) {
-        bool is_escaped = *p == '\\' && quote != '\'' && p + 1 < end;
-        p += is_escaped;
-        if (!is_escaped && *p == quote) {
-            quote = 0;
-        } else if (!is_escaped || *p != '\n') {
-            cb_buf_append(out, p, 1);
-        }
-    }
-    return p;
-}
-
-void doctor_config_node_options(struct cb_span environment, struct cb_buf *out)
-{
-    struct cb_buf value = CB_BUF_NULL;
-    const uint8_t *p = environment.ptr;
-    const uint8_t *end = environment.len > 0 ? p + environment.len : p;
-    while ((p = skip(p, end, " \t\r\n")) != end) {
-        const uint8_t *key = p;
-        bool is_comment = *p == '#' || *p == ';';
-        while (p < end && *p != '\n' && (is_comment || *p != '=')) {
-            p++;
-        }
-        if (p < end && *p == '=') {
-            bool is_ours = (size_t)(p - key) >= strlen(VARIABLE) &&
-                           memcmp(key, VARIABLE, strlen(VARIABLE)) == 0 &&
-                           skip(key + strlen(VARIABLE), p, " \t") == p;
-            struct cb_buf *to = is_ours ? out : &value;
-            cb_buf_clear(to); /* the last assignment wins */
-            p = read_value(skip(p + 1, end, " \t"), end, to);
-        }
-    }
-    cb_buf_append(out, "", 1);
-    cb_buf_fini(&value);
-}
 
 /* ---- the installed program ---- */
 
@@ -109,7 +58,7 @@ static bool check_installed(void)
         cb_file_read(CB_CONFIG_DIR "/node.env", CB_CONFIG_SIZE_MAX, &environment) == 0 ||
         access(CB_CONFIG_DIR "/node.conf", F_OK) == 0;
     find_program(program);
-    doctor_config_node_options(cb_buf_span(&environment), &flags);
+    settings_get_variable(cb_buf_span(&environment), "NODE_OPTIONS", &flags);
     words[2] = strtok_r((char *)flags.base, " \t\r\n", &rest);
     for (size_t i = 2; words[i] != NULL && i + 1 < ARGUMENTS_MAX; i++) {
         words[i + 1] = strtok_r(NULL, " \t\r\n", &rest);
@@ -125,8 +74,11 @@ static void append_settings(struct cb_buf *out, struct cb_span text)
 {
     while (text.len > 0) {
         struct cb_span line = settings_take_line(&text);
-        const uint8_t *first = skip(line.ptr, line.ptr + line.len, " \t");
-        if (first < line.ptr + line.len && *first != '#') {
+        size_t first = 0;
+        while (first < line.len && (line.ptr[first] == ' ' || line.ptr[first] == '\t')) {
+            first++;
+        }
+        if (first < line.len && line.ptr[first] != '#') {
             cb_buf_printf(out, " %.*s", (int)line.len, (const char *)line.ptr);
         }
     }
@@ -145,7 +97,7 @@ bool doctor_config_may_be_service(const struct ctl_member *m)
     cb_buf_clear(&file);
     if (cb_file_read(CB_CONFIG_DIR "/node.env", CB_CONFIG_SIZE_MAX, &file) == 0) {
         struct cb_buf flags = CB_BUF_NULL;
-        doctor_config_node_options(cb_buf_span(&file), &flags);
+        settings_get_variable(cb_buf_span(&file), "NODE_OPTIONS", &flags);
         cb_buf_printf(&text, " %s", (const char *)flags.base);
         cb_buf_fini(&flags);
     }

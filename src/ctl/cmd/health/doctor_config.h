@@ -13,8 +13,6 @@
  * the installed program, which may be newer than the running one. */
 CB_MUST_USE bool
 doctor_config_check(const struct ctl_member *m, bool is_local_service, struct cb_buf *error);
-/* Appends the value of NODE_OPTIONS in the text of a systemd environment file, and a NUL. */
-void doctor_config_node_options(struct cb_span environment, struct cb_buf *out);
 
 /* Returns false if the installed node's configuration has no address with the member's port. The
  * member is then another node on this host, such as one of `coolbeans dev`. */

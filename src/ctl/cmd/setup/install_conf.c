@@ -102,9 +102,9 @@ static struct path find_program(enum tls_role role)
 _Noreturn static void exec_check(const struct install_daemon *d, int conf, int cert, int output)
 {
     bool is_node = d->role == TLS_ROLE_NODE;
-    struct setting flags =
-        settings_get(is_node && d->is_reset ? CB_SPAN_NULL : cb_buf_span(&d->env),
-                     is_node ? "NODE_OPTIONS" : "PROXY_OPTIONS");
+    struct cb_buf flags = CB_BUF_NULL;
+    settings_get_variable(is_node && d->is_reset ? CB_SPAN_NULL : cb_buf_span(&d->env),
+                          is_node ? "NODE_OPTIONS" : "PROXY_OPTIONS", &flags);
     char *argv[ARGUMENTS_MAX] = {cb_strdup(find_program(d->role).text),
                                  cb_strdup("--check-config"),
                                  cb_strdup("--config"),
@@ -113,8 +113,8 @@ _Noreturn static void exec_check(const struct install_daemon *d, int conf, int c
                                  cb_strdup(path_of(cert).text)};
     size_t n = 6;
     char *rest;
-    for (char *flag = strtok_r(flags.value, " \t", &rest); flag != NULL && n + 1 < ARGUMENTS_MAX;
-         flag = strtok_r(NULL, " \t", &rest)) {
+    for (char *flag = strtok_r((char *)flags.base, " \t\r\n", &rest);
+         flag != NULL && n + 1 < ARGUMENTS_MAX; flag = strtok_r(NULL, " \t\r\n", &rest)) {
         argv[n++] = flag;
     }
     (void)dup2(output, STDOUT_FILENO);

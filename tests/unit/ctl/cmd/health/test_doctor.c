@@ -12,6 +12,7 @@
 #include "ctl/cmd/health/doctor_config.h"
 #include "ctl/cmd/health/doctor_judge.h"
 #include "ctl/cmd/health/doctor_rolling.h"
+#include "ctl/pki/settings.h"
 
 #define NOW_S 1000000
 #define DAY_S 86400
@@ -427,7 +428,7 @@ static void node_env_is_read_as_systemd_reads_it(void **state)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct cb_buf flags = CB_BUF_NULL;
-        doctor_config_node_options(cb_span_str(cases[i][0]), &flags);
+        settings_get_variable(cb_span_str(cases[i][0]), "NODE_OPTIONS", &flags);
         assert_string_equal(text_of(&flags), cases[i][1]);
         cb_buf_fini(&flags);
     }
