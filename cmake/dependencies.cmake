@@ -110,5 +110,5 @@ pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 find_package(Threads REQUIRED)
 if(CB_TESTS)
   pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka) # unit tests
-  pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)   # lossfs of the chaos rig
+  pkg_check_modules(FUSE3 IMPORTED_TARGET fuse3)            # lossfs of the chaos rig; the quick tests do without
 endif()

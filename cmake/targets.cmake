@@ -16,6 +16,16 @@ function(cb_program name)
   target_link_libraries(${name} PRIVATE ${A_LINK} ${A_PRIVATE} cb_warnings)
 endfunction()
 
+# cb_add_test(NAME LABEL TIMEOUT COMMAND...) registers a test, which can exit with 77 to be skipped.
+# Only `ctest -C long` sees a test with the label long, so no other command line starts one by accident.
+function(cb_add_test name label timeout)
+  if(label STREQUAL "long")
+    set(only CONFIGURATIONS long)
+  endif()
+  add_test(NAME ${name} ${only} COMMAND ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
+endfunction()
+
 # Linking hundreds of tests is a large part of a build, and gold needs half the time.
 include(CheckLinkerFlag)
 check_linker_flag(C -fuse-ld=gold CB_HAS_GOLD)
@@ -39,22 +49,23 @@ function(cb_test name)
   target_link_options(${name} PRIVATE $<$<BOOL:${CB_HAS_GOLD}>:-fuse-ld=gold>)
   # The libraries under test keep the build's flags. The test's own code only has to compile quickly.
   target_compile_options(${name} PRIVATE -O0 $<$<NOT:$<CONFIG:Debug>>:-g1 -fno-lto -U_FORTIFY_SOURCE>)
-  add_test(NAME ${name} COMMAND ${name} ${A_ARGS})
-  set_tests_properties(${name} PROPERTIES LABELS "${A_LABELS}" TIMEOUT ${A_TIMEOUT} SKIP_RETURN_CODE 77
-    ENVIRONMENT "${CB_TEST_ENVIRONMENT}")
+  cb_add_test(${name} ${A_LABELS} ${A_TIMEOUT} ${name} ${A_ARGS})
+  set_tests_properties(${name} PROPERTIES ENVIRONMENT "${CB_TEST_ENVIRONMENT}")
 endfunction()
 
-# cb_fuzz(NAME SOURCES ... LINK ...): with CB_FUZZ a libFuzzer program in build/fuzz/fuzz.
+# cb_fuzz(NAME SOURCES ... LINK ...): with CB_FUZZ a libFuzzer program in build/fuzz/fuzz. Other builds only compile
+# NAME.c, so that CI notices when a change breaks it.
 function(cb_fuzz name)
-  if(NOT CB_FUZZ)
-    return()
-  endif()
   cmake_parse_arguments(A "" "" "SOURCES;LINK;PRIVATE" ${ARGN})
-  add_executable(${name} ${A_SOURCES})
-  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzz)
+  if(CB_FUZZ)
+    add_executable(${name} ${A_SOURCES})
+    set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzz)
+    target_compile_options(${name} PRIVATE -fsanitize=fuzzer)
+    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+  else()
+    add_library(${name} OBJECT ${name}.c)
+  endif()
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests)
-  target_compile_options(${name} PRIVATE -fsanitize=fuzzer)
-  target_link_options(${name} PRIVATE -fsanitize=fuzzer)
   target_link_libraries(${name} PRIVATE ${A_LINK} ${A_PRIVATE} cb_warnings)
   if(NOT TARGET fuzzers) # what the preset builds
     add_custom_target(fuzzers)

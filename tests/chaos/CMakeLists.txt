@@ -14,55 +14,50 @@ cb_chaos_tool(chaos_measure SOURCES measure.c LINK cb_test_history cb_base)
 
 cb_chaos_tool(chaos_relay SOURCES relay.c LINK cb_base)
 
-cb_chaos_tool(lossfs SOURCES lossfs.c LINK cb_base)
-target_compile_definitions(lossfs PRIVATE _FILE_OFFSET_BITS=64)
-target_link_libraries(lossfs PRIVATE PkgConfig::FUSE3)
+if(FUSE3_FOUND)
+  cb_chaos_tool(lossfs SOURCES lossfs.c LINK cb_base)
+  target_compile_definitions(lossfs PRIVATE _FILE_OFFSET_BITS=64)
+  target_link_libraries(lossfs PRIVATE PkgConfig::FUSE3)
+endif()
 
 add_library(chaos_tmpfile SHARED tmpfile.c)
 set_target_properties(chaos_tmpfile PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos)
 target_compile_options(chaos_tmpfile PRIVATE -U_FORTIFY_SOURCE) # it would define open itself
 target_link_libraries(chaos_tmpfile PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
 
-# The short form, about five minutes in all, of fixed seeds, so that a red build means the change; scripts/chaos takes
-# fresh ones. It needs root, for the namespaces.
-function(cb_chaos name timeout)
-  add_test(NAME chaos_${name} COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --seed 7 ${ARGN}
+# Each run has a fixed seed, so that a failure comes from the change; scripts/hunt takes fresh ones. It needs root.
+function(cb_chaos name label timeout)
+  cb_add_test(chaos_${name} ${label} ${timeout} ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --seed 7 ${ARGN}
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} --work ${CMAKE_BINARY_DIR}/chaos-runs)
-  set_tests_properties(chaos_${name} PROPERTIES LABELS chaos TIMEOUT ${timeout} RUN_SERIAL ON SKIP_RETURN_CODE 77)
+  set_tests_properties(chaos_${name} PROPERTIES RUN_SERIAL ON)
 endfunction()
 
-add_test(NAME chaos_lossfs COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_lossfs.py
-  $<TARGET_FILE:lossfs> $<TARGET_FILE:chaos_tmpfile> $<TARGET_FILE:coolbeans-node>)
-set_tests_properties(chaos_lossfs PROPERTIES LABELS chaos TIMEOUT 60 RUN_SERIAL ON SKIP_RETURN_CODE 77)
-add_test(NAME chaos_relay COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_relay.py
+cb_add_test(chaos_lossfs chaos 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_lossfs.py
+  ${CMAKE_BINARY_DIR}/chaos/lossfs $<TARGET_FILE:chaos_tmpfile> $<TARGET_FILE:coolbeans-node>)
+cb_add_test(chaos_relay chaos 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_relay.py
   --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
-set_tests_properties(chaos_relay PROPERTIES LABELS chaos TIMEOUT 60 RUN_SERIAL ON SKIP_RETURN_CODE 77)
-add_test(NAME chaos_tool_fence COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_fence.py)
-set_tests_properties(chaos_tool_fence PROPERTIES LABELS unit TIMEOUT 60)
-add_test(NAME chaos_tool_stored COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_stored.py)
-set_tests_properties(chaos_tool_stored PROPERTIES LABELS unit TIMEOUT 60)
-add_test(NAME chaos_tool_health COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_health.py)
-set_tests_properties(chaos_tool_health PROPERTIES LABELS unit TIMEOUT 60)
-add_test(NAME chaos_tool_job_history COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_job_history.py)
-set_tests_properties(chaos_tool_job_history PROPERTIES LABELS unit TIMEOUT 60)
-# The faults matter here, and the load is most of the CPU time, so it is below the default.
-cb_chaos(leader_kills 120 leader-kills --count 5 --rate 1200)
-cb_chaos(planned_restarts 120 planned-restarts --count 4 --rate 1200)
-cb_chaos(power_failures 120 power-failures --count 3 --rate 1200)
-cb_chaos(proxies 120 mixed --faults proxy-kill,proxy-restart,proxy-delay --seconds 6 --rate 1200)
-cb_chaos(proxy_fence 120 proxy-pauses --faults proxy-cut,proxy-pause,proxy-pause --count 3 --session-timeout 4 --rate 1200)
-cb_chaos(client_libraries 120 client-libraries --count 1)
-cb_chaos(mixed 180 mixed --seconds 25 --rate 1200)
-cb_chaos(disks 120 disks --faults disk-full,kill --seconds 15 --rate 1200)
-cb_chaos(clocks 120 clocks --seconds 15 --rate 600)
-cb_chaos(stalls 120 stalls --count 1 --rate 600)
+set_tests_properties(chaos_lossfs chaos_relay PROPERTIES RUN_SERIAL ON)
+foreach(tool fence stored health job_history)
+  cb_add_test(chaos_tool_${tool} unit 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_${tool}.py)
+endforeach()
 
+# The faults matter here, and the load is most of the CPU time, so it is below the default.
+cb_chaos(leader_kills chaos 120 leader-kills --count 5 --rate 1200)
+cb_chaos(planned_restarts chaos 120 planned-restarts --count 4 --rate 1200)
+cb_chaos(power_failures chaos 120 power-failures --count 3 --rate 1200)
+cb_chaos(proxies chaos 120 mixed --faults proxy-kill,proxy-restart,proxy-delay --seconds 6 --rate 1200)
+cb_chaos(client_libraries chaos 120 client-libraries --count 1)
+cb_chaos(mixed chaos 180 mixed --seconds 25 --rate 1200)
+
+cb_chaos(proxy_fence long 120
+  proxy-pauses --faults proxy-cut,proxy-pause,proxy-pause --count 3 --session-timeout 4 --rate 1200)
+cb_chaos(disks long 120 disks --faults disk-full,kill --seconds 15 --rate 1200)
+cb_chaos(clocks long 120 clocks --seconds 15 --rate 600)
+cb_chaos(quiet long 120 quiet --seconds 10)
 # With this seed, a backup, a compaction, a DNS outage, a kill and two stalled disks overlap.
-cb_chaos(resources 180 resources --seconds 16 --seed 2095 --rate 600)
-cb_chaos(stalls_long 900 stalls)
-cb_chaos(small_disks_long 1800 small-disks)
-cb_chaos(resources_long 900 resources)
-set_tests_properties(chaos_clocks chaos_stalls_long chaos_small_disks_long chaos_resources_long PROPERTIES LABELS long)
-cb_chaos(two_releases 1800 two-releases --rate 300)
-set_tests_properties(chaos_two_releases PROPERTIES LABELS long FIXTURES_REQUIRED 2a020ae0)
-cb_chaos(quiet 120 quiet --seconds 10)
+cb_chaos(resources long 180 resources --seconds 16 --seed 2095 --rate 600)
+cb_chaos(stalls_long long 900 stalls)
+cb_chaos(small_disks_long long 1800 small-disks)
+cb_chaos(resources_long long 900 resources)
+cb_chaos(two_releases long 1800 two-releases --rate 300)
+set_tests_properties(chaos_two_releases PROPERTIES FIXTURES_REQUIRED 2a020ae0)

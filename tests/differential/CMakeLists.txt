@@ -2,9 +2,8 @@
 
 # cb_differential(NAME LABEL TIMEOUT ARGUMENTS...)
 function(cb_differential name label timeout)
-  add_test(NAME ${name} COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/differential.py
+  cb_add_test(${name} ${label} ${timeout} ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/differential.py
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${ARGN})
-  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout})
 endfunction()
 
 cb_differential(differential_self unit 120 --self-test)

@@ -1,5 +1,4 @@
-# libFuzzer programs, one fuzz_*.c each; built by the `fuzz` preset, since cb_fuzz() does nothing
-# without CB_FUZZ.
+# libFuzzer programs, one fuzz_*.c each. The preset `fuzz` links them, and scripts/hunt runs them.
 cb_fuzz(fuzz_entry SOURCES fuzz_entry.c LINK nd_entry cb_test_jsm_check)
 cb_fuzz(fuzz_bs_parse
   SOURCES fuzz_bs_parse.c ../unit/proxy/protocol/transcript.c

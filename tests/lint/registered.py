@@ -23,14 +23,15 @@ def functions_of(script):
 
 
 def main(build):
-    listing = subprocess.check_output(["ctest", "--test-dir", f"{build}/tests/system", "--show-only=json-v1"])
+    listing = subprocess.check_output(
+        ["ctest", "--test-dir", f"{build}/tests/system", "-Clong", "--show-only=json-v1"])
     commands = [set(test["command"]) for test in json.loads(listing)["tests"]]
     findings = []
     for script in sorted(set(SYSTEM.glob("*/*.py")) - BY_HAND):
         left = functions = functions_of(script)
         for words in commands:
             if str(script) in words:
-                left = left - (functions & words or functions)
+                left = left - (functions & words or {name for name in functions if f"--without={name}" not in words})
         findings += [f"{script}: no test in its CMakeLists.txt runs {name}" for name in sorted(left)]
     return "\n".join(findings) or 0
 

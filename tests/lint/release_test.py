@@ -1,4 +1,5 @@
-"""scripts/release resumes, shares its work with a second run, and passes only if every check has."""
+"""scripts/release resumes, shares its work with a second run, and passes only if every check has at one commit.
+scripts/hunt divides its time, resumes, and keeps its findings."""
 
 import multiprocessing
 import os
@@ -11,21 +12,56 @@ import unittest
 from cbtest.testing import until
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
+import hunt  # noqa: E402
 import release  # noqa: E402
 
 
-class Release(unittest.TestCase):
+class Scripted(unittest.TestCase):
     def setUp(self):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.known = []
+        (self.dir / "commit").write_text("abc")
 
     def add(self, name, script):
         self.known.append(release.Check(name, ["sh", "-c", f"cd {self.dir}; echo {name} >>ran; {script}"]))
 
+
+class Hunt(Scripted):
+    def hunt(self, *arguments):
+        """Returns the exit status and the names of the steps that ran. Only those of the kind seeds repeat."""
+        (self.dir / "ran").write_text("")
+        steps = [hunt.Step(check, repeats=check.group == "seeds") for check in self.known]
+        status = hunt.main(list(arguments), hunt.Hunt(self.dir / "hunt", (self.dir / "commit").read_text(), steps))
+        return status, (self.dir / "ran").read_text().split()
+
+    def test_a_mutant_is_tried_once_for_each_source_and_a_finding_stays(self):
+        self.add("mutants/found", "")
+        self.add("mutants/missed", "test -e fixed")
+        self.assertEqual(self.hunt("1"), (1, ["mutants/found", "mutants/missed"]))
+        (self.dir / "fixed").touch()
+        self.assertEqual(self.hunt("1"), (1, ["mutants/missed"]))
+        [finding] = (self.dir / "hunt/findings").iterdir()
+        finding.unlink()
+        self.assertEqual(self.hunt("1"), (0, []))
+        (self.dir / "commit").write_text("def")
+        self.assertEqual(self.hunt("0"), (0, []))
+        self.assertEqual(self.hunt("1"), (0, ["mutants/found", "mutants/missed"]))
+
+    def test_kinds_take_turns_and_seeds_repeat(self):
+        self.add("seeds/new", "test $(grep -c seeds ran) -lt 3")
+        self.add("mutants/found", "")
+        self.assertEqual(self.hunt("1"), (1, ["seeds/new", "mutants/found", "seeds/new", "seeds/new"]))
+        self.assertEqual(self.hunt("1", "mutants"), (1, []))
+
+
+class Release(Scripted):
+    def results(self):
+        return release.Release(self.dir / "checks", (self.dir / "commit").read_text)
+
     def release(self, *arguments):
         """Returns the exit status and the names of the checks that ran."""
         (self.dir / "ran").write_text("")
-        status = release.main(list(arguments), self.known, release.Checks(self.dir / "checks", "abc"))
+        status = release.main(list(arguments), self.known, self.results())
         return status, (self.dir / "ran").read_text().split()
 
     def test_only_checks_that_have_not_passed_are_repeated(self):
@@ -38,8 +74,18 @@ class Release(unittest.TestCase):
         (self.dir / "installed").touch()
         self.assertEqual(self.release("--list"), (1, []))
         self.assertEqual(self.release(), (0, ["a/skips"]))
-        self.assertEqual(self.release("--again", "b/*"), (0, ["b/passes"]))
         self.assertRaises(SystemExit, self.release, "c/*")
+
+    def test_no_result_of_another_source_counts(self):
+        self.add("a/passes", "")
+        self.add("b/edits", "test -e commit.new && mv commit.new commit; true")
+        (self.dir / "commit.new").write_text("def")
+        self.assertRaises(SystemExit, self.release)
+        self.assertEqual(self.release(), (0, ["a/passes", "b/edits"]))
+        (self.dir / "commit").write_text("abc")
+        self.assertEqual(self.release(), (0, ["b/edits"]))
+        (self.dir / "commit").write_text("")  # a file differs from the commit
+        self.assertRaises(SystemExit, self.release)
 
     def test_a_test_that_ctest_skips_has_not_passed(self):
         # The sample skips on purpose, because ctest then exits with 0.
@@ -47,7 +93,7 @@ class Release(unittest.TestCase):
             'add_test(t sh -c "exit 77")\nset_tests_properties(t PROPERTIES SKIP_RETURN_CODE 77)\n')
         self.known.append(release.Check("long/t", ["ctest", "--test-dir", str(self.dir)]))
         self.assertEqual(self.release(), (1, []))
-        self.assertEqual(release.Checks(self.dir / "checks", "").result(self.known[0]).outcome, release.SKIPPED)
+        self.assertEqual(self.results().result(self.known[0]).outcome, release.SKIPPED)
 
     def test_a_second_run_takes_other_checks_and_an_interrupted_check_is_repeated(self):
         # The sleep keeps the check running until the test interrupts it; nothing waits for its end.

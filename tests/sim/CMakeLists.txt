@@ -23,7 +23,10 @@ target_link_libraries(cb_test_sim_oracle
 
 # The simulator, with all of libraft's archive; nothing is left to take from the shared one.
 find_library(CB_RAFT_ARCHIVE libraft.a HINTS ${RAFT_LIBDIR} REQUIRED)
-find_library(CB_LZ4 lz4 REQUIRED)
+find_library(CB_LZ4 lz4)
+if(NOT CB_LZ4) # the quick tests do without the simulator
+  return()
+endif()
 add_executable(coolbeans-sim
   sim_app.c sim_app_neighbor.c sim_app_producer.c sim_app_sequence.c sim_app_tool.c sim_app_worker.c sim_apps.c
   sim_seen_attempts.c sim_seen_effects.c sim_seen_groups.c sim_seen_puts.c
@@ -44,8 +47,7 @@ target_link_libraries(coolbeans-sim PRIVATE
 
 # Runs of it, from fixed seeds and as many on every machine, so that a red build means the change;
 # scripts/sim takes fresh ones.
-# What a preset can do in its time: the release build runs for long and must reach all there is to reach,
-# the sanitizers look at a few seeds. A crash leaves memory behind by design: nothing looks for leaks.
+# A long run must reach every counter. The sanitizers look at a few seeds. A crash leaves memory behind by design: nothing looks for leaks.
 set(sim_json ${CMAKE_BINARY_DIR}/sim_seeds.json)
 set(sim_environment ${CB_TEST_ENVIRONMENT} ASAN_OPTIONS=detect_leaks=0)
 if(CB_SANITIZE)
@@ -54,7 +56,7 @@ if(CB_SANITIZE)
 elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
   set(sim_series --count 50)
 else()
-  set(sim_series --count 1000)
+  set(sim_series --count 200)
 endif()
 
 # cb_sim_test(NAME TIMEOUT COMMAND...)
@@ -65,9 +67,10 @@ function(cb_sim_test name timeout)
 endfunction()
 
 cb_sim_test(corpus 1200 coolbeans-sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/corpus.txt -q)
-cb_sim_test(seeds 3600 coolbeans-sim --first 1 ${sim_series} -q --json ${sim_json})
-cb_sim_test(counters 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/counters.py ${sim_json})
-set_tests_properties(sim_seeds PROPERTIES FIXTURES_SETUP sim_series)
+cb_sim_test(seeds 3600 coolbeans-sim --first 1 ${sim_series} -q)
+cb_add_test(sim_seeds_long long 3600 coolbeans-sim --first 1 --count 1000 -q --json ${sim_json})
+cb_add_test(sim_counters long 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/counters.py ${sim_json})
+set_tests_properties(sim_seeds_long PROPERTIES FIXTURES_SETUP sim_series)
 set_tests_properties(sim_counters PROPERTIES FIXTURES_REQUIRED sim_series)
 cb_sim_test(determinism 600
   ${CMAKE_CURRENT_SOURCE_DIR}/determinism.sh $<TARGET_FILE:coolbeans-sim>

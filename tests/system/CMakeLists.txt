@@ -1,8 +1,8 @@
 # Tests that start real daemons, one folder for each feature. tests/README.md explains the labels.
 
-# CI has time to build only the last two releases. A test that needs an older one must have the label long.
-set(older_releases 29a3497 4865a57)
-set(last_releases 2f245bae 2a020ae0)
+# CI has time to build only the last release. A test that needs an older one must have the label long.
+set(older_releases 29a3497 4865a57 2f245bae 2a020ae0)
+set(last_release 42e8bb6f)
 
 # cb_system_test(NAME LABEL [SCRIPT FILE] [TIMEOUT SECONDS] [ALONE] [RELEASES COMMIT...] [ARGS ARGUMENTS...])
 # runs NAME.py of the calling folder, or FILE, as the test FOLDER_NAME.
@@ -12,7 +12,7 @@ function(cb_system_test name label)
   cmake_parse_arguments(A "ALONE" "SCRIPT;TIMEOUT" "RELEASES;ARGS" ${ARGN})
   get_filename_component(feature ${CMAKE_CURRENT_SOURCE_DIR} NAME)
   foreach(commit IN LISTS A_RELEASES)
-    if(NOT commit IN_LIST last_releases AND NOT label STREQUAL "long")
+    if(NOT commit STREQUAL last_release AND NOT label STREQUAL "long")
       message(FATAL_ERROR "${feature}_${name} needs release ${commit}, which CI does not build: give it the label long")
     endif()
   endforeach()
@@ -22,21 +22,27 @@ function(cb_system_test name label)
   if(NOT A_TIMEOUT)
     set(A_TIMEOUT 300)
   endif()
-  add_test(NAME ${feature}_${name} COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${A_SCRIPT}
+  cb_add_test(${feature}_${name} ${label} ${A_TIMEOUT} ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${A_SCRIPT}
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${A_UNPARSED_ARGUMENTS} ${A_ARGS})
-  set_tests_properties(${feature}_${name} PROPERTIES LABELS ${label} TIMEOUT ${A_TIMEOUT} RUN_SERIAL ${A_ALONE}
-    SKIP_RETURN_CODE 77 ENVIRONMENT "${CB_TEST_ENVIRONMENT}" FIXTURES_REQUIRED "${A_RELEASES}")
+  set_tests_properties(${feature}_${name} PROPERTIES RUN_SERIAL ${A_ALONE} ENVIRONMENT "${CB_TEST_ENVIRONMENT}"
+    FIXTURES_REQUIRED "${A_RELEASES}")
 endfunction()
 
-foreach(commit IN LISTS older_releases last_releases)
+# cb_split_test(NAME LABEL FUNCTION RELEASES COMMIT...) runs NAME.py without that function, which needs earlier
+# releases and so becomes the long test FOLDER_NAME_old.
+function(cb_split_test name label function)
+  cb_system_test(${name} ${label} ARGS --without=${function})
+  cb_system_test(${name}_old long SCRIPT ${name}.py ${ARGN} ARGS ${function})
+endfunction()
+
+foreach(commit IN LISTS older_releases last_release)
   set(label e2e)
   if(commit IN_LIST older_releases)
     set(label long)
   endif()
-  add_test(NAME release_${commit} COMMAND ${CB_PYTHON} -m cbtest.releases ${commit}
+  cb_add_test(release_${commit} ${label} 900 ${CB_PYTHON} -m cbtest.releases ${commit}
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
-  set_tests_properties(release_${commit} PROPERTIES LABELS ${label} TIMEOUT 900 SKIP_RETURN_CODE 77 RUN_SERIAL ON
-    FIXTURES_SETUP ${commit})
+  set_tests_properties(release_${commit} PROPERTIES RUN_SERIAL ON FIXTURES_SETUP ${commit})
 endforeach()
 
 file(GLOB feature_lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.txt)

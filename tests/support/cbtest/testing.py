@@ -15,6 +15,7 @@ import traceback
 from cbtest import ROOT
 
 SKIPPED = 77  # the exit status that CTest counts as a skip
+PROMISED_REPLY_S = 5  # P14
 CLONE_NEWNET = 0x40000000
 NAMESPACES = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
@@ -50,6 +51,11 @@ _began = time.monotonic()
 def say(text):
     """One line with the seconds since the start: long steps show that they move."""
     print(f"[{time.monotonic() - _began:6.1f}] {text}", flush=True)
+
+
+def figure(name, value):
+    """Prints a measurement whose limit depends on the host. tests/bench/goals.py has that limit."""
+    say(f"figure {name} {value:.3f}")
 
 
 def skip(reason):
@@ -89,6 +95,7 @@ def _use_own_network():
 def parser(description):
     p = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("tests", nargs="*", help="names of tests; all when none is given")
+    p.add_argument("--without", action="append", default=[], metavar="TEST", help="leave this test out")
     p.add_argument("--bin", type=pathlib.Path, default=ROOT / "build/release/bin", help="the folder of the programs")
     p.add_argument("--work", type=pathlib.Path, help="folder for the clusters (default: ../work beside --bin)")
     p.add_argument("--seed", type=int, default=int(os.environ.get("SEED", "0")) or random.getrandbits(31))
@@ -131,8 +138,8 @@ def _run(test, options):
 def main(tests, options=None):
     """Runs the tests that were asked for, all of them even after a failure; exits with the verdict."""
     options = options or parse(parser(sys.modules["__main__"].__doc__))
-    chosen = [t for t in tests if not options.tests or t.__name__ in options.tests]
-    unknown = set(options.tests) - {t.__name__ for t in tests}
+    chosen = [t for t in tests if t.__name__ in (options.tests or [t.__name__]) and t.__name__ not in options.without]
+    unknown = {*options.tests, *options.without} - {t.__name__ for t in tests}
     if unknown or not chosen:
         print(f"no such test: {', '.join(sorted(unknown))}; there are: {', '.join(t.__name__ for t in tests)}")
         sys.exit(2)

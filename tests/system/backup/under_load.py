@@ -59,9 +59,8 @@ def a_backup_under_load(options):
         losses = [100 * (b - a) / statistics.mean(halted) for a, b in zip(running, halted)]
         say(f"jobs a second: {before:.0f} before, {statistics.mean(running):.0f} during {2 * len(running)} s of backup, "
             f"{statistics.mean(halted):.0f} in its halts, {after:.0f} after")
-        say(f"it costs {statistics.mean(losses):.1f} % (standard error {statistics.stdev(losses) / len(losses) ** 0.5:.1f}; "
-            "the aim is 5), with the tool on the same cores")
-        check(statistics.mean(losses) - 3 * statistics.stdev(losses) / len(losses) ** 0.5 < 5, "it costs more than 5 %")
+        say(f"standard error of the cost: {statistics.stdev(losses) / len(losses) ** 0.5:.1f} %")
+        testing.figure("backup_cost_percent", statistics.mean(losses))
         say(new.tool("verify", file).stdout + f"{file.stat().st_size} bytes")
         new.found("restore", file)
         new.grow("n2", "n3")

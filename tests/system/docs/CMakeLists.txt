@@ -11,9 +11,8 @@ cb_system_test(built_site long)
 
 # cb_manual_on_hosts(NAME HOST...) runs NAME.py on hosts that have their own systemd.
 function(cb_manual_on_hosts name)
-  add_test(NAME docs_on_hosts_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/hosts.sh ${CMAKE_BINARY_DIR} ${name} ${ARGN})
-  set_tests_properties(docs_on_hosts_${name} PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77
-    RESOURCE_LOCK "cluster;cmake_install")
+  cb_add_test(docs_on_hosts_${name} long 1800 ${CMAKE_CURRENT_SOURCE_DIR}/hosts.sh ${CMAKE_BINARY_DIR} ${name} ${ARGN})
+  set_tests_properties(docs_on_hosts_${name} PROPERTIES RESOURCE_LOCK "cluster;cmake_install")
 endfunction()
 
 cb_manual_on_hosts(operations a b c d e)

@@ -29,7 +29,8 @@ def a_scrape_is_bounded(options):
         say(f"{TUBES} tubes: {len(text) // 1024} KiB in {statistics.median(times) * 1000:.0f} ms")
         promtool("check", "metrics", text=text)
         equal(c.samples("n1")['coolbeans_other_tubes_jobs{state="ready"}'], TUBES - 100, "jobs in unnamed tubes")
-        check(len(text) < 128 * 1024 and statistics.median(times) < 0.1, "more than 128 KiB or 100 ms")
+        check(len(text) < 128 * 1024, "more than 128 KiB")
+        testing.figure("scrape_ms", 1000 * statistics.median(times))
 
 
 testing.main([a_scrape_is_bounded])

@@ -174,7 +174,7 @@ def each_change_names_its_author(options):
 
 def an_earlier_release_is_not_asked(options):
     c = Cluster(options, "earlier", nodes=1, tls=True)
-    c.bins["n1"] = releases.programs(options, releases.LAST)
+    c.bins["n1"] = releases.programs(options, releases.FOURTH)
     with c, c.client() as client:
         job = client.put(b"job")
         c.tool("delete", job, "--namespace", "shop", "--timeout", "1s", code=1)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the longest wait of a client while policies cause much work. Needs an idle host.
+"""Measures the longest wait of a client while policies cause much work.
 
 changing        All policies are replaced again and again, while many tubes match them.
 expiring        All jobs of a large tube expire at once, and are deleted.
@@ -16,7 +16,6 @@ from cbtest.cluster import Cluster
 from cbtest.jobs import fill
 from cbtest.testing import check, equal, say, until
 
-WAIT_MS = 100
 BODY = b"x" * 100
 VALUES = ["max-attempts=5 backoff=1s..1h dead-letter=failed expire=30d concurrency=10 rate=1000/s",
           "unique=body dedup-window=1m max-jobs=1000000 max-bytes=1g"]
@@ -59,7 +58,8 @@ def measure(c, what, work):
 
 
 def check_wait(ms):
-    check(ms <= WAIT_MS, f"a client waited for more than {WAIT_MS} ms")
+    testing.figure("wait_beside_policies_ms", ms)
+    check(ms <= 1000 * testing.PROMISED_REPLY_S, f"a client waited for {ms:.0f} ms")
 
 
 def changing(options):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the figures of docs/reference/limits.md. Needs an idle machine and 10 GiB of disk space."""
+"""Measures the figures of docs/reference/limits.md. Needs 10 GiB of disk space."""
 
 import random
 import statistics
@@ -28,7 +28,8 @@ def slow_leader(options):
                 slow(c, leader)
                 waits.append(traffic.longest)
                 say(f"{size} bytes, {fault}: longest wait {traffic.longest:.2f} s")
-    check(max(waits) < 3, "a put waited for 3 s")
+    testing.figure("wait_under_slow_leader_s", max(waits))
+    check(max(waits) < testing.PROMISED_REPLY_S, f"a put waited for {max(waits):.1f} s")
 
 
 def slow_follower(options):
@@ -44,7 +45,8 @@ def slow_follower(options):
                     ratios.append(traffic.rate(10) / before)
                 slow(c, follower)
                 say(f"{size} bytes, {fault}: {ratios[-1]:.2f} of {before:.0f} puts/s")
-    check(min(ratios) > 0.8, "throughput fell to 80 %")
+    testing.figure("loss_by_slow_follower_percent", 100 * (1 - min(ratios)))
+    check(min(ratios) > 0, "the cluster stopped")
 
 
 def after_a_backlog(options):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""10,000 schedules that are due together all run, and delay no client by more than 100 ms."""
+"""10,000 schedules that are due together all run, and clients get their replies in time."""
 
 import time
 
@@ -33,7 +33,8 @@ def due_together(options):
                 break
         say(f"all jobs were put within {time.time() - due:.2f} s; longest put and read: {longest * 1000:.0f} ms")
         equal(jobs, goal, "jobs")
-        check(longest < 0.1, "a client was delayed")
+        testing.figure("wait_beside_schedules_ms", 1000 * longest)
+        check(longest < testing.PROMISED_REPLY_S, "a client was delayed")
 
 
 if __name__ == "__main__":

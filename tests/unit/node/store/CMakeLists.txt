@@ -35,20 +35,17 @@ cb_test(test_store_salvage SOURCES test_store_salvage.c ${rig} LINK nd_store cb_
 cb_test(test_store_page_size SOURCES test_store_page_size.c ${rig} LINK nd_store cb_test_store_mem PRIVATE cb_lmdb)
 target_link_options(test_store_page_size PRIVATE -Wl,--wrap=mdb_version)
 
-# The same programs with the pages of many arm64 kernels. An old LMDB makes them skips, which CI does not accept.
-set(label_16 long)
-set(label_64 e2e)
+# The same programs with the pages of many arm64 kernels. An old LMDB makes them skips, which a release does not accept.
 foreach(kib 16 64)
   foreach(name compaction contract crash damage disk free lmdb locks page_size parts parts_random readers room salvage scrub swap values)
     set(test test_store_${name}_${kib}k)
     if(CB_LMDB_HAS_LARGE_PAGES)
-      add_test(NAME ${test} COMMAND test_store_${name})
+      cb_add_test(${test} long 300 test_store_${name})
     else()
-      add_test(NAME ${test} COMMAND sh -c "echo 'LMDB is older than 0.9.30; run scripts/setup'; exit 77")
+      cb_add_test(${test} long 300 sh -c "echo 'LMDB is older than 0.9.30, so run scripts/setup' && exit 77")
     endif()
     math(EXPR bytes "${kib} * 1024")
-    set_tests_properties(${test} PROPERTIES LABELS ${label_${kib}} TIMEOUT 300 SKIP_RETURN_CODE 77
-      ENVIRONMENT "CB_TEST_PAGE_SIZE=${bytes};ROUNDS=100;COMMITS=100")
+    set_tests_properties(${test} PROPERTIES ENVIRONMENT "CB_TEST_PAGE_SIZE=${bytes};ROUNDS=100;COMMITS=100")
   endforeach()
 endforeach()
 

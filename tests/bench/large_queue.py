@@ -13,10 +13,9 @@ import json
 import pathlib
 import signal
 import statistics
+import sys
 import time
 import urllib.request
-
-from browser import Browser
 
 from cbtest import ROOT, dashboard, testing
 from cbtest.beanstalk import Client
@@ -25,6 +24,9 @@ from cbtest.jobs import block_group, fill, grouped_body
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, say, until
 from cbtest.tool import Tool
+
+sys.path.insert(0, str(ROOT / "tests/system/jobs"))
+from browser import Browser  # noqa: E402
 
 ANSWER_MS, LOSS_PERCENT, WAIT_MS = 200, 5, 100
 BODY = b"x" * 100

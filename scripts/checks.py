@@ -1,0 +1,90 @@
+"""Runs the commands of scripts/release and scripts/hunt, each with a log, after the build that it needs."""
+
+import contextlib
+import dataclasses
+import fcntl
+import os
+import pathlib
+import signal
+import subprocess
+import xml.etree.ElementTree
+from collections.abc import Iterator
+
+import summary
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+PASSED, FAILED, SKIPPED, NOT_RUN = OUTCOMES = "passed", "failed", "skipped", "not run"
+EXIT_SKIPPED = 77
+
+
+@dataclasses.dataclass(frozen=True)
+class Check:
+    name: str  # GROUP/NAME
+    command: list[str]
+    preset: str | None = None  # that it needs built
+
+    @property
+    def group(self) -> str:
+        return self.name.partition("/")[0]
+
+
+def output_of(*command: str) -> str:
+    return subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
+def fuzzers() -> list[str]:
+    return sorted(source.stem for source in ROOT.glob("tests/fuzz/fuzz_*.c"))
+
+
+@contextlib.contextmanager
+def locked(path: pathlib.Path, waits: bool = True) -> Iterator[bool]:
+    """Yields whether it has the lock."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with path.open("w") as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | (0 if waits else fcntl.LOCK_NB))
+            has_lock = True
+        except BlockingIOError:
+            has_lock = False
+        yield has_lock
+
+
+def execute(command: list[str], log: pathlib.Path) -> int:
+    """Returns the exit status. An interruption stops the command with all its processes."""
+    with log.open("a") as file:
+        print("$", *command, file=file, flush=True)
+        with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=file, stderr=file,
+                              process_group=0) as process:
+            try:
+                return process.wait()
+            except KeyboardInterrupt:
+                os.killpg(process.pid, signal.SIGTERM)
+                process.wait()
+                raise
+
+
+def build(preset: str, log: pathlib.Path) -> bool:
+    with locked(ROOT / f"build/{preset}.lock"):
+        return all(execute(["cmake", *words, "--preset", preset], log) == 0 for words in ([], ["--build"]))
+
+
+class Runner:
+    def __init__(self) -> None:
+        self.built: set[str] = set()
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+    def run(self, check: Check, log: pathlib.Path) -> str:
+        """Returns the outcome."""
+        log.parent.mkdir(parents=True, exist_ok=True)
+        log.write_text("")
+        if check.preset is not None and check.preset not in self.built:
+            if not build(check.preset, log):
+                return FAILED
+            self.built.add(check.preset)
+        if check.command[0] != "ctest":
+            return {0: PASSED, EXIT_SKIPPED: SKIPPED}.get(execute(check.command, log), FAILED)
+        report = log.with_suffix(".xml")  # ctest exits with 0 after a skip
+        if execute([*check.command, "--output-junit", str(report)], log) != 0:
+            return FAILED
+        cases = xml.etree.ElementTree.parse(report).iter("testcase")
+        return PASSED if all(summary.outcome(case) == PASSED for case in cases) else SKIPPED
