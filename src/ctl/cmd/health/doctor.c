@@ -86,49 +86,39 @@ const struct cli_command cmd_can_stop = {
     .run = run_can_stop,
 };
 
-struct stop_options {
-    bool restart, prepare, force, skip_config_check;
-    uint64_t lease_ns;
-};
-
 static enum cli_exit run_stop(struct cli *cli)
 {
-    const struct stop_options *o = cli->options;
-    const struct doctor_stop_request q = {.name = cli->operands[0],
-                                          .command = cli->operands + 1,
-                                          .restart = o->restart,
-                                          .force = o->force,
-                                          .skip_config_check = o->skip_config_check,
-                                          .prepare = o->prepare,
-                                          .lease_ns = o->lease_ns};
-    if (q.prepare && (q.restart || q.command[0] != NULL)) {
+    struct doctor_stop_request *q = cli->options;
+    q->name = cli->operands[0];
+    q->command = cli->operands + 1;
+    if (q->prepare && (q->restart || q->command[0] != NULL)) {
         return cli_usage(cli,
                          "--prepare stops nothing, so it takes neither --restart nor a COMMAND");
     }
-    if (q.lease_ns % CB_NS_PER_S != 0) {
+    if (q->lease_ns % CB_NS_PER_S != 0) {
         return cli_usage(cli, "--lease takes whole seconds");
     }
     const struct ctl_targets *t = ctl_resolve(cli);
-    if (t == NULL || !doctor_stop(t, &q, &cli->error)) {
+    if (t == NULL || !doctor_stop(t, q, &cli->error)) {
         return CLI_FAILED;
     }
-    printf("%s %s\n", q.name,
-           q.prepare   ? "can be stopped now"
-           : q.restart ? "is back and healthy"
-                       : "is stopped");
+    printf("%s %s\n", q->name,
+           q->prepare   ? "can be stopped now"
+           : q->restart ? "is back and healthy"
+                        : "is stopped");
     return CLI_DONE;
 }
 
 static const struct cb_option stop_safely_flags[] = {
-    {CLI_OPTION(stop_options, restart, "restart", FLAG, NULL),
+    {CLI_OPTION(doctor_stop_request, restart, "restart", FLAG, NULL),
      .help = "restart the member and wait until it is healthy; a COMMAND must do the restart"},
-    {CLI_OPTION(stop_options, prepare, "prepare", FLAG, NULL),
+    {CLI_OPTION(doctor_stop_request, prepare, "prepare", FLAG, NULL),
      .help = "stop nothing: exit once the member can be stopped, and keep the lease for --lease"},
-    {CLI_OPTION(stop_options, force, "force", FLAG, NULL),
+    {CLI_OPTION(doctor_stop_request, force, "force", FLAG, NULL),
      .help = "proceed even if the cluster loses quorum"},
-    {CLI_OPTION(stop_options, skip_config_check, "skip-config-check", FLAG, NULL),
+    {CLI_OPTION(doctor_stop_request, skip_config_check, "skip-config-check", FLAG, NULL),
      .help = "proceed even if the member would not start with its configuration"},
-    {CLI_OPTION(stop_options, lease_ns, "lease", DURATION, "TIME"), .def = "30s",
+    {CLI_OPTION(doctor_stop_request, lease_ns, "lease", DURATION, "TIME"), .def = "30s",
      .min = 3 * CB_NS_PER_S, .max = 3600 * CB_NS_PER_S,
      .help = "keep other commands waiting this long after --prepare or an interruption"},
 };
@@ -148,7 +138,7 @@ const struct cli_command cmd_stop_safely = {
     .effect = CLI_CHANGES,
     .needs = CLI_NODES,
     .timeout = "5m",
-    CLI_OPTIONS(stop_options, stop_safely_flags),
+    CLI_OPTIONS(doctor_stop_request, stop_safely_flags),
     .run = run_stop,
 };
 
