@@ -1,36 +1,25 @@
 #include "ctl/local/ctl_net.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/sys/cb_listen.h"
+
 /* Below the kernel's usual range for outgoing connections, so that none of them takes a chosen
  * port. */
 #define PORT_FIRST 20000
 #define PORT_LAST 32000
 
-static struct sockaddr_in loopback(uint16_t port)
-{
-    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(port)};
-    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    return to;
-}
-
 bool ctl_port_is_free(uint16_t port)
 {
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        return false;
-    }
-    int one = 1;
-    struct sockaddr_in at = loopback(port);
-    bool ok = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) == 0 &&
-              bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0 && listen(fd, 1) == 0;
-    (void)close(fd); /* nothing was sent */
-    return ok;
+    const struct cb_addr at = {.kind = CB_ADDR_IPV4, .host = "127.0.0.1", .port = port};
+    struct cb_buf ignored = CB_BUF_NULL;
+    bool is_free = cb_listen_try(&at, &ignored) == CB_LISTEN_OK;
+    cb_buf_fini(&ignored);
+    return is_free;
 }
 
 /* Keeps other coolbeans processes from choosing the port before a daemon has bound it. The name is
