@@ -228,8 +228,7 @@ static json_t *write_list(const struct ctl_daemon *daemons, unsigned n)
 bool ctl_cluster_save(const struct ctl_cluster *c, struct cb_buf *error)
 {
     char path[PATH_MAX];
-    if (!path_in(path, c->dir, "cluster.json")) {
-        cb_buf_printf(error, "the path %s is too long", c->dir);
+    if (!ctl_path_in(path, c->dir, "cluster.json", error)) {
         return false;
     }
     json_t *root = json_pack(

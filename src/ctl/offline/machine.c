@@ -2,16 +2,12 @@
 
 #include "common/base/cb_caps.h"
 #include "common/base/cb_list.h"
+#include "common/base/cb_math.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/archive/scope.h"
 #include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
-
-static uint64_t minus(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
 
 bool machine_give_head(const struct jsm *m,
                        uint64_t wall_ns,
@@ -91,7 +87,7 @@ bool machine_give_job(const struct jsm *m,
         .pri = view->pri,
         .delay_s = view->delay,
         .ttr_s = view->ttr,
-        .created_ns = minus(wall_ns, view->age_ns),
+        .created_ns = cb_excess(wall_ns, view->age_ns),
         .due_ns = view->state == CB_STATE_DELAYED ? wall_ns + view->left_ns : 0,
         .rank = view->state == CB_STATE_BURIED ? jsm_seed_rank(m, view->id) : 0,
         .counts = {view->reserves, view->timeouts, view->releases, view->buries, view->kicks},
@@ -123,8 +119,8 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
         .pri = job->pri,
         .delay = job->delay_s,
         .ttr = job->ttr_s,
-        .age_ns = minus(b->now_ns, job->created_ns),
-        .left_ns = minus(job->due_ns, b->now_ns),
+        .age_ns = cb_excess(b->now_ns, job->created_ns),
+        .left_ns = cb_excess(job->due_ns, b->now_ns),
         .reserves = job->counts[ARCHIVE_RESERVES],
         .timeouts = job->counts[ARCHIVE_TIMEOUTS],
         .releases = job->counts[ARCHIVE_RELEASES],

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/cb_sort.h"
 #include "ctl/offline/machine.h"
 #include "node/datadir/replaced.h"
 #include "node/entry/entry_decoder.h"
@@ -171,9 +172,7 @@ static size_t list_ids(const struct jsm *m, struct cb_buf *ids)
         } while (l.from != 0);
     }
     size_t n = cb_buf_len(ids) / sizeof(uint64_t);
-    if (n > 0) {
-        qsort(ids->base, n, sizeof(uint64_t), rising);
-    }
+    cb_sort(ids->base, n, sizeof(uint64_t), rising);
     return n;
 }
 

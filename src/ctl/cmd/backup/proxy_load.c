@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "common/base/cb_mem.h"
+#include "common/base/cb_sort.h"
 #include "common/sys/cb_random.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_proxy.h"
@@ -284,9 +285,7 @@ static bool bury_all(struct proxy_load *l)
         }
     }
     bool ok = true;
-    if (n > 0) {
-        qsort(jobs, n, sizeof(*jobs), by_tube_and_rank);
-    }
+    cb_sort(jobs, n, sizeof(*jobs), by_tube_and_rank);
     for (size_t first = 0, i = 1; ok && i <= n; i++) {
         if (i == n || i - first == BATCH_JOBS || strcmp(jobs[i].tube, jobs[first].tube) != 0) {
             ok = may_continue(l) && bury(l, jobs + first, i - first);

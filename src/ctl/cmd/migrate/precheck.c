@@ -77,8 +77,7 @@ static bool check_export_record(struct migration *m)
     bool ok = ctl_queue_tubes(&queue, NULL, &tubes);
     uint64_t next_id = tubes.next_id;
     for (size_t i = 0; i < tubes.n; i++) {
-        const struct wire_tube_row *t = &tubes.rows[i];
-        jobs += t->ready + t->delayed + t->reserved + t->buried;
+        jobs += ctl_tube_jobs(&tubes.rows[i]);
     }
     ctl_tubes_fini(&tubes);
     ok = ok && (jobs == 0 ||
