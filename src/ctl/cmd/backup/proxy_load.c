@@ -323,15 +323,10 @@ static bool check_source(struct proxy_load *l, const struct survey *s)
 {
     bool is_known = false;
     bool ok = find_record(l, survey_record_id(s, NULL, 0), &is_known);
-    const struct cb_list *oldest = NULL;
-    CB_LIST_FOREACH(it, &s->tubes)
-    {
-        oldest = CB_CONTAINER(it, struct survey_tube, link)->first_id == s->first_id ? it : oldest;
-    }
+    const struct survey_tube *oldest = survey_oldest_tube(s, l->r->ns, &l->r->tubes);
     /* As in load_check_copies: an import refuses another copy of a queue that was loaded. */
     if (ok && oldest != NULL && l->r->binlog != NULL && !backup_run_adds(l->r)) {
-        ok = find_record(l, CB_CONTAINER(oldest, const struct survey_tube, link)->first_digest,
-                         &is_known);
+        ok = find_record(l, oldest->first_digest, &is_known);
     }
     return ok && (!is_known || archive_fail(l->r->error,
                                             "the cluster has already loaded some or all jobs of "
