@@ -352,8 +352,8 @@ static bool take_jobs(struct salvage *v)
             return false;
         }
         struct cb_span policies = machine_policies(s->machine);
-        cb_buf_append(&v->policies, policies.ptr, policies.len);
-        machine_put_schedules(&v->schedules, s->machine);
+        cb_buf_append(&v->report.policies, policies.ptr, policies.len);
+        machine_put_schedules(&v->report.schedules, s->machine);
         machine_put_caps(&v->caps, s->machine);
         salvage_take_records(v, false);
     }
@@ -451,16 +451,6 @@ const struct salvage_report *salvage_report(const struct salvage *v)
     return &v->report;
 }
 
-struct cb_span salvage_policies(const struct salvage *v)
-{
-    return cb_buf_span(&v->policies);
-}
-
-struct cb_span salvage_schedules(const struct salvage *v)
-{
-    return cb_buf_span(&v->schedules);
-}
-
 bool salvage_read(struct salvage *v, struct archive_sink *sink)
 {
     const struct archive_job *jobs = (void *)v->jobs.base;
@@ -502,8 +492,8 @@ void salvage_close(struct salvage *v)
     cb_buf_fini(&v->names);
     cb_buf_fini(&v->jobs);
     cb_buf_fini(&v->pauses);
-    cb_buf_fini(&v->policies);
-    cb_buf_fini(&v->schedules);
+    cb_buf_fini(&v->report.policies);
+    cb_buf_fini(&v->report.schedules);
     cb_buf_fini(&v->caps);
     cb_buf_fini(&v->report.text);
     cb_free(v);

@@ -21,6 +21,7 @@ struct salvage_report {
     uint64_t kept, reserved;
     uint64_t lost;   /* jobs known by id; survivor.has_losses can be set without any */
     uint64_t buried; /* kept jobs that salvage buried */
+    struct cb_buf policies, schedules; /* encoded; salvage_read leaves them out */
 };
 
 /* Fills in `s`, which must outlive the result and needs survivor_close also after a failure. `name`
@@ -28,10 +29,6 @@ struct salvage_report {
 struct salvage *salvage_open(
     struct survivor *s, const char *dir, const char *name, uint64_t now_ns, struct cb_buf *error);
 const struct salvage_report *salvage_report(const struct salvage *v);
-/* Returns the encoding of the policies, which salvage_read leaves out. */
-struct cb_span salvage_policies(const struct salvage *v);
-/* The same for the list of schedules. */
-struct cb_span salvage_schedules(const struct salvage *v);
 CB_MUST_USE bool salvage_read(struct salvage *v, struct archive_sink *sink);
 /* Accepts NULL. */
 void salvage_close(struct salvage *v);

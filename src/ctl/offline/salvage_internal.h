@@ -18,7 +18,7 @@ struct salvage {
     struct log_remains log;
 
     struct archive_head head;
-    struct cb_buf pauses, policies, schedules, caps;
+    struct cb_buf pauses, caps;
     struct cb_buf jobs; /* struct archive_job by id; a body without a pointer is in the store */
     uint64_t next_rank;
 

@@ -176,7 +176,7 @@ static void take_schedules(struct salvage *v, struct cb_buf *value)
             }
         }
     }
-    machine_put_schedules(&v->schedules, m);
+    machine_put_schedules(&v->report.schedules, m);
     jsm_destroy(m);
 }
 
@@ -208,7 +208,7 @@ void salvage_take_records(struct salvage *v, bool with_jobs)
             take_body(&p, r.id, cb_buf_len(&value));
         } else if (with_jobs && jsm_seed_is_policies_key(key)) {
             struct cb_span set = jsm_seed_policies_of(cb_buf_span(&value));
-            cb_buf_append(&v->policies, set.ptr, set.len);
+            cb_buf_append(&v->report.policies, set.ptr, set.len);
         }
     }
     lose_pending(&p);

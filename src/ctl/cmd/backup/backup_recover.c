@@ -159,8 +159,8 @@ static bool read_jobs(const struct recovery *c, struct archive_sink *sink)
 /* Takes the survivor's policies, and warns of the jobs that they would expire at once. */
 static bool take_policies(struct recovery *c)
 {
-    struct cb_span set =
-        c->salvage != NULL ? salvage_policies(c->salvage) : machine_policies(c->survivor.machine);
+    struct cb_span set = c->salvage != NULL ? cb_buf_span(&salvage_report(c->salvage)->policies)
+                                            : machine_policies(c->survivor.machine);
     CB_ASSERT(cb_policies_decode(&c->policies, c->run->no_policies ? CB_SPAN_NULL : set) ==
               CB_POLICIES_OK);
     tally_print_policies(c->policies.n, "kept:", stdout);
@@ -180,7 +180,7 @@ static bool take_policies(struct recovery *c)
 static void take_schedules(struct recovery *c)
 {
     if (c->salvage != NULL) {
-        struct cb_span list = salvage_schedules(c->salvage);
+        struct cb_span list = cb_buf_span(&salvage_report(c->salvage)->schedules);
         cb_buf_append(&c->schedules, list.ptr, list.len);
     } else {
         machine_put_schedules(&c->schedules, c->survivor.machine);
