@@ -10,6 +10,7 @@
 #include "ctl/cmd/backup/load_check.h"
 #include "ctl/cmd/backup/load_policies.h"
 #include "ctl/cmd/backup/load_schedules.h"
+#include "ctl/cmd/backup/steps.h"
 #include "ctl/offline/seed.h"
 
 static bool selects_tubes(const struct backup_run *r)
@@ -65,7 +66,7 @@ static bool into_directory(struct backup_run *r, const char *verb)
             load_schedules_print(cb_buf_span(&survey.schedules), verb, cli_notes(r->cli));
         tally_print_policies(r->policies, verb, cli_notes(r->cli));
         tally_print(&r->tally, verb, cli_notes(r->cli));
-        backup_run_print_steps(r, r->as);
+        steps_print(&(struct steps){.dir = r->data_dir, .member = r->as}, cli_notes(r->cli));
     }
     survey_fini(&survey);
     if (ok && selects_tubes(r)) {

@@ -9,7 +9,6 @@
 #include "common/sys/cb_log.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/cmd/backup/steps.h"
 #include "ctl/local/ctl_served.h"
 #include "ctl/offline/census.h"
 
@@ -178,9 +177,4 @@ void backup_run_print_time(uint64_t wall_ns, FILE *out)
     (void)strftime(text, sizeof(text), "%F %T", gmtime_r(&seconds, &parts));
     fprintf(out, "%s UTC, %s ago\n", text,
             ctl_text_time(now_ns > wall_ns ? (now_ns - wall_ns) / CB_NS_PER_MS : 0).text);
-}
-
-void backup_run_print_steps(const struct backup_run *r, const char *member)
-{
-    steps_print(&(struct steps){.dir = r->data_dir, .member = member}, cli_notes(r->cli));
 }

@@ -77,7 +77,5 @@ CB_MUST_USE bool backup_run_become_owner(struct backup_run *r, const char *dir);
 uint64_t backup_run_now_ns(void);
 /* "2026-01-31 10:00:00 UTC, 3m05s ago" and a line end. */
 void backup_run_print_time(uint64_t wall_ns, FILE *out);
-/* What to do with the directory of a new cluster whose member is NAME=HOST:PORT. */
-void backup_run_print_steps(const struct backup_run *r, const char *member);
 
 #endif

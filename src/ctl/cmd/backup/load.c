@@ -75,11 +75,6 @@ claim(const struct load *l, uint64_t n, uint64_t tag, uint64_t next_id, struct c
                           cb_span(note, SURVEY_TAG_LEN), out);
 }
 
-static uint64_t key_of(const char *tube)
-{
-    return survey_key(cb_span_str(tube));
-}
-
 static bool is_selected(const struct load *l, const struct survey_tube *t)
 {
     return t != NULL && survey_is_selected(t, l->r->ns, &l->r->tubes);
@@ -242,7 +237,8 @@ static uint64_t next_tag(const struct load *l, const struct part *last)
 {
     const struct cb_option_list *tubes = &l->r->tubes;
     for (size_t i = 0; i < tubes->len; i++) {
-        const struct survey_tube *t = survey_tube(&l->survey, key_of(tubes->items[i]));
+        const struct survey_tube *t =
+            survey_tube(&l->survey, survey_key(cb_span_str(tubes->items[i])));
         if (t->part == 0) {
             return t->key;
         }

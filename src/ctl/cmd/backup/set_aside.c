@@ -72,7 +72,6 @@ static bool move_data(struct backup_run *r, const struct place *place)
 
 static bool report_no_data(struct backup_run *r)
 {
-    cb_buf_clear(r->error);
     cb_buf_printf(&r->cli->out, "%s holds no node's data; nothing was changed.\n", r->data_dir);
     return true;
 }
