@@ -195,18 +195,6 @@ enum cli_exit ctl_operate_move(const struct ctl_targets *t,
 
 /* ---- remove, transfer-leader ---- */
 
-static bool
-take_name(struct wire_change_request *q, uint32_t op, const char *name, struct cb_buf *error)
-{
-    *q = (struct wire_change_request){.op = op};
-    if (strlen(name) >= sizeof(q->name)) {
-        cb_buf_printf(error, "\"%s\" is not a valid member name", name);
-        return false;
-    }
-    memcpy(q->name, name, strlen(name) + 1);
-    return true;
-}
-
 static enum cli_exit take_out(const struct ctl_targets *t,
                               const struct ctl_operate_options *o,
                               const struct ctl_member *m,
@@ -248,9 +236,14 @@ enum cli_exit ctl_operate_transfer(const struct ctl_targets *t,
                                    struct cb_buf *error)
 {
     const char *name = words[0] != NULL ? words[0] : "";
-    struct wire_change_request q;
+    struct wire_change_request q = {.op = WIRE_CHANGE_TRANSFER};
     struct ctl_status s;
-    if (!take_name(&q, WIRE_CHANGE_TRANSFER, name, error) || !ctl_find_leader(t, &s, error)) {
+    if (strlen(name) >= sizeof(q.name)) {
+        cb_buf_printf(error, "\"%s\" is not a valid member name", name);
+        return CLI_FAILED;
+    }
+    memcpy(q.name, name, strlen(name) + 1);
+    if (!ctl_find_leader(t, &s, error)) {
         return CLI_FAILED;
     }
     const struct ctl_member *m = name[0] != '\0' ? member_of(&s, name, error) : NULL;
