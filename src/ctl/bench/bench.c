@@ -18,12 +18,6 @@
 #define CLEAN_PAUSE_NS                                                                             \
     100000000 /* of a connection that was just closed the server may not know yet */
 
-static void print(FILE *to, const struct cb_buf *text)
-{
-    fwrite(cb_buf_span(text).ptr, 1, cb_buf_len(text), to);
-    fflush(to);
-}
-
 static void look_at_cpu(void *ctx, bool is_end)
 {
     (is_end ? bench_cpu_end : bench_cpu_begin)(ctx);
@@ -78,7 +72,8 @@ static void report(const struct bench_report *r, const struct bench_options *o)
             cb_buf_printf(&text, "\nThe remaining jobs are kept in %s\n", r->plan->tube);
         }
     }
-    print(stdout, &text);
+    fwrite(cb_buf_span(&text).ptr, 1, cb_buf_len(&text), stdout);
+    fflush(stdout);
     cb_buf_fini(&text);
 }
 
