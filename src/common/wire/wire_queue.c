@@ -2,7 +2,52 @@
 
 #include "common/base/cb_mem.h"
 #include "common/wire/wire_array.h"
-#include "common/wire/wire_pack.h"
+#include "common/wire/wire_table.h"
+#include "queue.pb-c.h"
+
+/* ---- who leads ---- */
+
+static enum wire_error check_address(const char *address)
+{
+    return address[0] == '\0'             ? WIRE_BAD_LENGTH
+           : strchr(address, ' ') != NULL ? WIRE_BAD_RANGE
+                                          : WIRE_OK;
+}
+
+static enum wire_error check_leadership(const void *decoded)
+{
+    const struct wire_leadership *m = decoded;
+    if ((m->members_index == 0) != (m->n_members == 0)) {
+        return WIRE_BAD_RANGE;
+    }
+    enum wire_error e = check_address(m->leader);
+    for (uint32_t i = 0; e == WIRE_OK && i < m->n_members; i++) {
+        e = check_address(m->members[i]);
+    }
+    return e;
+}
+
+static const struct wire_field leadership_fields[] = {
+    [1] = WIRE_FIELD(wire_leadership, term),
+    [2] = WIRE_FIELD(wire_leadership, leader),
+    [3] = WIRE_FIELD(wire_leadership, members_index),
+    [4] = WIRE_LIST(wire_leadership, members, n_members, .table = NULL),
+    [5] = WIRE_FIELD(wire_leadership, cluster),
+};
+static const struct wire_table leadership =
+    WIRE_TABLE(leadership, leadership_fields, check_leadership);
+
+void wire_leadership_encode(const struct wire_leadership *m, struct cb_buf *out)
+{
+    wire_table_encode(&leadership, m, out);
+}
+
+enum wire_error wire_leadership_decode(struct wire_leadership *m, struct cb_span bytes)
+{
+    return wire_table_decode_value(&leadership, m, sizeof(*m), bytes);
+}
+
+/* ---- a session's messages ---- */
 
 void wire_to_node_clear(struct wire_to_node *m)
 {

@@ -8,22 +8,27 @@
 
 #define GRPC_NOT_FOUND 5
 
-static enum wire_error take_service(void *service, const void *unpacked)
+static bool take_service(char *service, struct cb_span name)
 {
-    struct cb_span name = wire_borrow(((const Standard__HealthCheckRequest *)unpacked)->service);
     if (name.len > CB_RPC_SERVICE_NAME_MAX || (name.len > 0 && memchr(name.ptr, 0, name.len))) {
-        return WIRE_BAD_LENGTH;
+        return false;
     }
     (void)snprintf(service, CB_RPC_SERVICE_NAME_MAX + 1, "%.*s", (int)name.len,
                    name.len > 0 ? (const char *)name.ptr : "");
-    return WIRE_OK;
+    return true;
 }
 
 bool wire_health_request_decode(struct cb_span bytes,
                                 char service[static CB_RPC_SERVICE_NAME_MAX + 1])
 {
-    return wire_decode_copied(service, &standard__health_check_request__descriptor, bytes,
-                              take_service) == WIRE_OK;
+    enum wire_error e;
+    struct wire_arena a;
+    wire_arena_init(&a, CB_WIRE_ARENA_MAX);
+    const Standard__HealthCheckRequest *p =
+        wire_unpack(&a, &standard__health_check_request__descriptor, bytes, &e);
+    bool ok = p != NULL && take_service(service, wire_borrow(p->service));
+    wire_arena_fini(&a);
+    return ok;
 }
 
 struct cb_buf wire_health_response_encode(uint32_t status)
