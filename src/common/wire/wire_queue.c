@@ -49,6 +49,35 @@ enum wire_error wire_leadership_decode(struct wire_leadership *m, struct cb_span
 
 /* ---- a session's messages ---- */
 
+static const struct wire_field attached_fields[] = {
+    [1] = WIRE_FIELD(wire_attached, session),
+    [2] = WIRE_FIELD(wire_attached, last_request),
+    [3] = WIRE_FIELD(wire_attached, last_result),
+    [4] = WIRE_FIELD(wire_attached, session_timeout_ms),
+    [5] = WIRE_FIELD(wire_attached, node),
+    [6] = WIRE_FIELD(wire_attached, term),
+    [7] = WIRE_FIELD(wire_attached, revision),
+    [8] = WIRE_FIELD(wire_attached, cluster),
+    [9] = WIRE_FIELD(wire_attached, members_index),
+    [10] = WIRE_FIELD(wire_attached, last_message.stream),
+    [11] = WIRE_FIELD(wire_attached, last_message.seq),
+    [12] = WIRE_FIELD(wire_attached, acked_result),
+    [13] = WIRE_FIELD(wire_attached, tag),
+};
+const struct wire_table wire_attached_table = WIRE_TABLE(attached, attached_fields, NULL);
+
+static const struct wire_field member_level_fields[] = {
+    [1] = WIRE_FIELD(wire_member_level, name),
+    [2] = WIRE_FIELD(wire_member_level, max),
+};
+static const struct wire_table member_level = WIRE_TABLE(member_level, member_level_fields, NULL);
+
+static const struct wire_field levels_fields[] = {
+    [1] = WIRE_FIELD(wire_levels, cluster),
+    [2] = WIRE_LIST(wire_levels, members, n_members, .table = &member_level),
+};
+const struct wire_table wire_levels_table = WIRE_TABLE(levels, levels_fields, NULL);
+
 void wire_to_node_clear(struct wire_to_node *m)
 {
     wire_decode_arena_reset(m->arena);

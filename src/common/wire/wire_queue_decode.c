@@ -7,6 +7,7 @@
 #include "common/wire/wire_array.h"
 #include "common/wire/wire_command.h"
 #include "common/wire/wire_queue.h"
+#include "common/wire/wire_table.h"
 #include "queue.pb-c.h"
 
 /* What lies in these arrays stays there for the next message, beside the arena and its bound. */
@@ -323,44 +324,6 @@ static enum wire_error add_read_result(struct wire_to_proxy *m, const Coolbeans_
     return e == WIRE_OK ? add_tubes(m, p) : e;
 }
 
-static void set_attached(struct wire_to_proxy *m, const Coolbeans__V1__Attached *p)
-{
-    m->has_attached = true;
-    m->attached = (struct wire_attached){
-        .session = p->session,
-        .last_request = p->last_request,
-        .last_result = p->last_result,
-        .session_timeout_ms = p->session_timeout_ms,
-        .node = p->node,
-        .term = p->term,
-        .revision = p->revision,
-        .cluster = p->cluster,
-        .members_index = p->members_index,
-        .last_message = {p->last_stream, p->last_seq},
-        .acked_result = p->acked_result,
-        .tag = p->tag,
-    };
-}
-
-static enum wire_error set_levels(struct wire_to_proxy *m, const Coolbeans__V1__Levels *p)
-{
-    if (p->n_members > CB_CLUSTER_NODES_MAX) {
-        return WIRE_BAD_LENGTH;
-    }
-    m->has_levels = true;
-    m->levels = (struct wire_levels){.cluster = p->cluster, .n_members = (uint32_t)p->n_members};
-    for (size_t i = 0; i < p->n_members; i++) {
-        struct cb_span name = cb_span_str(p->members[i]->name);
-        enum wire_error e = wire_check_text(name, CB_NODE_NAME_MAX);
-        if (e != WIRE_OK) {
-            return e;
-        }
-        memcpy(m->levels.members[i].name, name.ptr, name.len);
-        m->levels.members[i].max = p->members[i]->max;
-    }
-    return WIRE_OK;
-}
-
 /* Only now does the array of names stay where it is. */
 static void place_tubes(struct wire_to_proxy *m)
 {
@@ -382,14 +345,17 @@ static enum wire_error take_to_proxy(struct wire_to_proxy *m, const Coolbeans__V
     m->applied_request = p->applied_request;
     m->expect = p->expect;
     if (p->attached != NULL) {
-        set_attached(m, p->attached);
+        m->has_attached = true;
+        e = wire_table_take(&wire_attached_table, &m->attached, p->attached);
     }
     m->refuses_clients = p->refuses_clients;
     m->refused_namespaces = wire_borrow(p->refused_namespaces);
     m->window = p->window;
     m->allowed_bytes = p->allowed_bytes;
-    if (p->levels != NULL) {
-        e = set_levels(m, p->levels);
+    if (e == WIRE_OK && p->levels != NULL) {
+        m->has_levels = true;
+        m->levels = (struct wire_levels){0};
+        e = wire_table_take(&wire_levels_table, &m->levels, p->levels);
     }
     for (size_t i = 0; e == WIRE_OK && i < p->n_results; i++) {
         e = add_result(m, p->results[i]);

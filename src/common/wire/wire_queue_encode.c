@@ -3,6 +3,7 @@
 #include "common/base/cb_limits.h"
 #include "common/wire/wire_command.h"
 #include "common/wire/wire_queue.h"
+#include "common/wire/wire_table.h"
 #include "queue.pb-c.h"
 
 #define BASE(name) PROTOBUF_C_MESSAGE_INIT(&coolbeans__v1__##name##__descriptor)
@@ -110,49 +111,6 @@ void wire_to_node_encode(const struct wire_to_node *m, struct cb_buf *out)
 }
 
 /* ---- node to proxy ---- */
-
-static Coolbeans__V1__Attached *make_attached(struct wire_arena *a,
-                                              const struct wire_attached *from)
-{
-    Coolbeans__V1__Attached *p = wire_arena_take(a, sizeof(*p));
-    *p = (Coolbeans__V1__Attached){
-        .base = BASE(attached),
-        .session = from->session,
-        .last_request = from->last_request,
-        .last_result = from->last_result,
-        .session_timeout_ms = from->session_timeout_ms,
-        .node = from->node,
-        .term = from->term,
-        .revision = from->revision,
-        .cluster = from->cluster,
-        .members_index = from->members_index,
-        .last_stream = from->last_message.stream,
-        .last_seq = from->last_message.seq,
-        .acked_result = from->acked_result,
-        .tag = from->tag,
-    };
-    return p;
-}
-
-static Coolbeans__V1__Levels *make_levels(struct wire_arena *a, const struct wire_levels *from)
-{
-    Coolbeans__V1__Levels *p = wire_arena_take(a, sizeof(*p));
-    *p = (Coolbeans__V1__Levels){
-        .base = BASE(levels),
-        .cluster = from->cluster,
-        .n_members = from->n_members,
-        .members = wire_arena_take(a, from->n_members * sizeof(*p->members)),
-    };
-    for (uint32_t i = 0; i < from->n_members; i++) {
-        p->members[i] = wire_arena_take(a, sizeof(**p->members));
-        *p->members[i] = (Coolbeans__V1__MemberLevel){
-            .base = BASE(member_level),
-            .name = wire_text(a, cb_span_str(from->members[i].name)),
-            .max = from->members[i].max,
-        };
-    }
-    return p;
-}
 
 static Coolbeans__V1__JobStats *make_job_stats(struct wire_arena *a,
                                                const struct cb_job_stats *from)
@@ -274,12 +232,12 @@ void wire_to_proxy_encode(const struct wire_to_proxy *m, struct cb_buf *out)
     Coolbeans__V1__ToProxy p = {
         .base = BASE(to_proxy),
         .confirmed_seq = m->confirmed_seq,
-        .attached = m->has_attached ? make_attached(&a, &m->attached) : NULL,
+        .attached = m->has_attached ? wire_table_put(&a, &wire_attached_table, &m->attached) : NULL,
         .refuses_clients = m->refuses_clients,
         .refused_namespaces = wire_lend(m->refused_namespaces),
         .window = m->window,
         .allowed_bytes = m->allowed_bytes,
-        .levels = m->has_levels ? make_levels(&a, &m->levels) : NULL,
+        .levels = m->has_levels ? wire_table_put(&a, &wire_levels_table, &m->levels) : NULL,
         .applied_request = m->applied_request,
         .expect = m->expect,
         .n_results = m->n_results,

@@ -22,6 +22,7 @@ static size_t size_of(const ProtobufCFieldDescriptor *d)
     case PROTOBUF_C_TYPE_FIXED64:
         return sizeof(uint64_t);
     case PROTOBUF_C_TYPE_UINT32:
+    case PROTOBUF_C_TYPE_FIXED32:
     case PROTOBUF_C_TYPE_ENUM:
         return sizeof(uint32_t);
     case PROTOBUF_C_TYPE_STRING:
@@ -35,8 +36,6 @@ static size_t size_of(const ProtobufCFieldDescriptor *d)
 }
 
 /* ---- from ours to protobuf-c's ---- */
-
-static void *put_message(struct wire_arena *a, const struct wire_table *t, const void *m);
 
 static bool is_zero(const uint8_t *bytes, size_t len)
 {
@@ -52,7 +51,7 @@ static void put_value(struct wire_arena *a,
     const struct cb_span *span = from;
     if (d->type == PROTOBUF_C_TYPE_MESSAGE) {
         *(void **)to =
-            f->is_optional && is_zero(from, f->size) ? NULL : put_message(a, f->table, from);
+            f->is_optional && is_zero(from, f->size) ? NULL : wire_table_put(a, f->table, from);
     } else if (d->type == PROTOBUF_C_TYPE_STRING) {
         *(const char **)to = f->len_max != 0 ? wire_text(a, *span) : from;
     } else if (d->type == PROTOBUF_C_TYPE_BYTES) {
@@ -83,7 +82,7 @@ static void put_list(struct wire_arena *a,
     }
 }
 
-static void *put_message(struct wire_arena *a, const struct wire_table *t, const void *m)
+void *wire_table_put(struct wire_arena *a, const struct wire_table *t, const void *m)
 {
     void *p = wire_arena_take(a, t->type->sizeof_message);
     protobuf_c_message_init(t->type, p);
@@ -103,24 +102,30 @@ void wire_table_encode(const struct wire_table *t, const void *m, struct cb_buf 
 {
     struct wire_arena a;
     wire_arena_init(&a, 0); /* no bound: what we send is ours */
-    wire_pack(put_message(&a, t, m), out);
+    wire_pack(wire_table_put(&a, t, m), out);
     wire_arena_fini(&a);
 }
 
 /* ---- from protobuf-c's to ours ---- */
 
-static enum wire_error take_message(const struct wire_table *t, void *m, const void *p);
-
+/* A text ends up in an operator's terminal, so it must be printable ASCII. */
 static enum wire_error take_text(const struct wire_field *f, void *to, const char *text)
 {
     struct cb_span s = cb_span_str(text);
-    enum wire_error e = wire_check_text(s, f->len_max != 0 ? f->len_max : f->size - 1);
+    if (s.len > (f->len_max != 0 ? f->len_max : f->size - 1)) {
+        return WIRE_BAD_LENGTH;
+    }
+    for (size_t i = 0; i < s.len; i++) {
+        if (s.ptr[i] < ' ' || s.ptr[i] >= 0x7f) {
+            return WIRE_BAD_RANGE;
+        }
+    }
     if (f->len_max != 0) {
         *(struct cb_span *)to = s;
-    } else if (e == WIRE_OK) {
+    } else {
         memcpy(to, text, s.len + 1);
     }
-    return e;
+    return WIRE_OK;
 }
 
 static enum wire_error take_value(const ProtobufCFieldDescriptor *d,
@@ -130,7 +135,7 @@ static enum wire_error take_value(const ProtobufCFieldDescriptor *d,
 {
     if (d->type == PROTOBUF_C_TYPE_MESSAGE) {
         const void *p = *(void *const *)from;
-        return p != NULL ? take_message(f->table, to, p) : WIRE_OK;
+        return p != NULL ? wire_table_take(f->table, to, p) : WIRE_OK;
     }
     if (d->type == PROTOBUF_C_TYPE_STRING) {
         return take_text(f, to, *(char *const *)from);
@@ -180,7 +185,7 @@ take_list(const ProtobufCFieldDescriptor *d, const struct wire_field *f, void *m
     return e;
 }
 
-static enum wire_error take_message(const struct wire_table *t, void *m, const void *p)
+enum wire_error wire_table_take(const struct wire_table *t, void *m, const void *p)
 {
     enum wire_error e = WIRE_OK;
     for (unsigned i = 0; i < t->type->n_fields && e == WIRE_OK; i++) {
@@ -203,7 +208,7 @@ enum wire_error wire_table_decode(const struct wire_table *t,
     const void *p =
         wire_unpack(wire_decode_arena(arena != NULL ? arena : &own), t->type, bytes, &e);
     if (p != NULL) {
-        e = take_message(t, m, p);
+        e = wire_table_take(t, m, p);
     }
     wire_decode_arena_destroy(own);
     return e;

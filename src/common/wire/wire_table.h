@@ -59,6 +59,12 @@ struct wire_table {
     {&coolbeans__v1__##name##__descriptor, (fields), sizeof(fields) / sizeof((fields)[0]), (check)}
 /* clang-format on */
 
+/* Convert one part of a larger message to and from its generated struct. */
+void *wire_table_put(struct wire_arena *a, const struct wire_table *t, const void *m);
+enum wire_error wire_table_take(const struct wire_table *t, void *m, const void *p);
+/* The parts of ToProxy that are sent rarely. The others are copied by hand, for speed. */
+extern const struct wire_table wire_attached_table, wire_levels_table;
+
 /* Appends the message. */
 void wire_table_encode(const struct wire_table *t, const void *m, struct cb_buf *out);
 /* Into an empty `m`. Its spans borrow from `*arena` (wire_decode_arena); NULL: it has none. */
