@@ -7,8 +7,8 @@
 #include "common/base/cb_mem.h"
 #include "common/metrics/metrics.h"
 #include "node/jsm/jsm.h"
+#include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_group.h"
-#include "node/metrics/metrics_failures.h"
 #include "node/metrics/metrics_limits.h"
 #include "node/metrics/metrics_policies.h"
 
@@ -19,6 +19,8 @@ struct tube {
     struct jsm_tube_view view;
     struct jsm_groups_view groups;
     uint64_t age_ns; /* of its oldest ready job */
+    uint64_t failed;
+    struct jsm_activity_view activity; /* only of a named tube */
 };
 
 struct tubes {
@@ -28,7 +30,7 @@ struct tubes {
     uint64_t others[N_STATES];  /* jobs in those */
     uint64_t others_age_ns;     /* of the oldest that is ready there */
     uint64_t others_blocked_ns; /* the longest that a group is blocked there */
-    struct metrics_failures failures;
+    uint64_t failed, retrying;  /* jobs in all tubes */
 };
 
 static void states_of(const struct jsm_tube_view *v, uint64_t out[static N_STATES])
@@ -119,8 +121,9 @@ static struct tubes *choose(const struct jsm *m, uint64_t now_ns)
         jsm_read_tube_at(m, i, &v.view);
         v.groups = jsm_read_groups(m, i);
         v.groups.blocked_ns += v.groups.blocked > 0 ? now_ns - jsm_stamp_ns(m) : 0;
-        t->failures.failed += v.view.buried + v.view.dead_letters;
-        t->failures.retrying += v.view.retrying;
+        v.failed = v.view.buried + v.view.dead_letters;
+        t->failed += v.failed;
+        t->retrying += v.view.retrying;
         add(t, &v);
     }
     return t;
@@ -156,13 +159,21 @@ static void write_states(struct cb_buf *out,
     }
 }
 
-/* A sample for each named tube, of the number at `offset` in its view. */
-static void write_column(struct cb_buf *out, const struct tubes *t, const char *name, size_t offset)
+#define AT(member) offsetof(struct tube, member)
+
+/* Writes a metric with a sample for each named tube, of the uint64_t at `offset`. */
+static void write_column(struct cb_buf *out,
+                         const struct tubes *t,
+                         void (*begin)(struct cb_buf *out, const char *name, const char *help),
+                         const char *name,
+                         const char *help,
+                         size_t offset)
 {
+    begin(out, name, help);
     for (size_t i = 0; i < t->n; i++) {
         const struct metrics_label tube = {"tube", t->named[i].view.name};
         uint64_t value;
-        memcpy(&value, (const char *)&t->named[i].view + offset, sizeof(value));
+        memcpy(&value, (const char *)&t->named[i] + offset, sizeof(value));
         metrics_sample(out, name, &tube, 1, value);
     }
 }
@@ -175,15 +186,14 @@ static void write_tubes(struct cb_buf *out, const struct tubes *t)
         states_of(&t->named[i].view, jobs);
         write_states(out, "coolbeans_tube_jobs", &t->named[i].view.name, jobs);
     }
-    metrics_counter(out, "coolbeans_tube_puts_total", "Jobs put into a tube.");
-    write_column(out, t, "coolbeans_tube_puts_total", offsetof(struct jsm_tube_view, total_jobs));
-    metrics_counter(out, "coolbeans_tube_deletes_total", "Jobs deleted from a tube.");
-    write_column(out, t, "coolbeans_tube_deletes_total",
-                 offsetof(struct jsm_tube_view, cmd_delete));
-    metrics_gauge(out, "coolbeans_tube_watching", "Clients that watch a tube.");
-    write_column(out, t, "coolbeans_tube_watching", offsetof(struct jsm_tube_view, watching));
-    metrics_gauge(out, "coolbeans_tube_waiting", "Clients that wait for a job from a tube.");
-    write_column(out, t, "coolbeans_tube_waiting", offsetof(struct jsm_tube_view, waiting));
+    write_column(out, t, metrics_counter, "coolbeans_tube_puts_total", "Jobs put into a tube.",
+                 AT(view.total_jobs));
+    write_column(out, t, metrics_counter, "coolbeans_tube_deletes_total",
+                 "Jobs deleted from a tube.", AT(view.cmd_delete));
+    write_column(out, t, metrics_gauge, "coolbeans_tube_watching", "Clients that watch a tube.",
+                 AT(view.watching));
+    write_column(out, t, metrics_gauge, "coolbeans_tube_waiting",
+                 "Clients that wait for a job from a tube.", AT(view.waiting));
     metrics_gauge(out, "coolbeans_other_tubes_jobs",
                   "Jobs by state in the tubes that have no series of their own.");
     write_states(out, "coolbeans_other_tubes_jobs", NULL, t->others);
@@ -268,20 +278,48 @@ static void write_throttles(struct cb_buf *out, const struct tubes *t)
     }
 }
 
+/* A histogram for each tube would take seven times as many series. */
+static void write_percentiles(const struct tubes *t,
+                              enum jsm_duration kind,
+                              const char *name,
+                              const char *help,
+                              struct cb_buf *out)
+{
+    static const char *const percents[JSM_PERCENTILE_END] = {"50", "95", "99"};
+    metrics_gauge(out, name, help);
+    for (size_t i = 0; i < t->n; i++) {
+        const uint64_t *ns = t->named[i].activity.percentiles_ns[kind];
+        for (size_t p = 0; p < JSM_PERCENTILE_END && ns[p] != 0; p++) {
+            const struct metrics_label labels[] = {{"tube", t->named[i].view.name},
+                                                   {"percentile", cb_span_str(percents[p])}};
+            metrics_sample_ns(out, name, labels, 2, ns[p]);
+        }
+    }
+}
+
 static void
 write_failures(struct cb_buf *out, struct tubes *t, const struct jsm *m, uint64_t now_ns)
 {
-    struct metrics_failures *f = &t->failures;
-    f->attempts = jsm_read_failure_count(m);
-    f->n = t->n;
-    for (size_t i = 0; i < t->n; i++) {
-        const struct jsm_tube_view *v = &t->named[i].view;
-        f->tubes[i].name = v->name;
-        f->tubes[i].failed = v->buried + v->dead_letters;
-        f->tubes[i].retrying = v->retrying;
-        jsm_read_activity(m, v->place, cb_excess(now_ns, jsm_stamp_ns(m)), &f->tubes[i].activity);
+    for (struct tube *v = t->named; v < t->named + t->n; v++) {
+        jsm_read_activity(m, v->view.place, cb_excess(now_ns, jsm_stamp_ns(m)), &v->activity);
     }
-    metrics_failures(f, out);
+    metrics_gauge_of(out, "coolbeans_jobs_failed", "Buried jobs and dead letters.", t->failed);
+    metrics_gauge_of(out, "coolbeans_jobs_retrying",
+                     "Jobs that are delayed after a failed attempt.", t->retrying);
+    metrics_counter_of(out, "coolbeans_failed_attempts_total",
+                       "Failed attempts, with or without a policy.", jsm_read_failure_count(m));
+    write_column(out, t, metrics_gauge, "coolbeans_tube_jobs_failed",
+                 "A tube's buried jobs and dead letters.", AT(failed));
+    write_column(out, t, metrics_gauge, "coolbeans_tube_jobs_retrying",
+                 "A tube's jobs that are delayed after a failed attempt.", AT(view.retrying));
+    write_column(out, t, metrics_counter, "coolbeans_tube_runs_total",
+                 "Finished reservations of a tube's jobs.", AT(activity.total_runs));
+    write_column(out, t, metrics_counter, "coolbeans_tube_failed_attempts_total",
+                 "Failed attempts of a tube's jobs.", AT(activity.total_failures));
+    write_percentiles(t, JSM_WAITED, "coolbeans_tube_wait_seconds",
+                      "Time until a job's first reservation, in the last 5 to 10 minutes.", out);
+    write_percentiles(t, JSM_RAN, "coolbeans_tube_run_seconds",
+                      "Duration of a reservation, in the last 5 to 10 minutes.", out);
 }
 
 static void write_commands(struct cb_buf *out, const struct jsm_view *v)
