@@ -67,19 +67,3 @@ bool ctl_admin_raise_next_id(struct ctl_leader *l, uint64_t id, uint64_t *next)
     *next = reply.id;
     return ok;
 }
-
-bool ctl_admin_lease(struct ctl_leader *l,
-                     uint64_t holder,
-                     uint64_t member_id,
-                     uint32_t seconds,
-                     struct ctl_lease *out)
-{
-    const struct cb_command command = {
-        .op = CB_OP_LEASE, .token = holder, .id = member_id, .delay = seconds};
-    struct cb_reply reply = {0};
-    bool ok = ctl_admin_apply(l, &command, 1, &reply);
-    *out = (struct ctl_lease){.is_granted = reply.code == CB_REPLY_DONE,
-                              .member = reply.id,
-                              .left_s = (uint32_t)reply.count};
-    return ok;
-}

@@ -33,19 +33,4 @@ CB_MUST_USE bool ctl_admin_check_level(struct ctl_leader *l,
 /* Raises the id of the next job to at least `id`, and sets `*next` to the result. */
 CB_MUST_USE bool ctl_admin_raise_next_id(struct ctl_leader *l, uint64_t id, uint64_t *next);
 
-/* The maintenance lease that is in force. */
-struct ctl_lease {
-    bool is_granted; /* to the caller */
-    uint64_t member;
-    uint32_t left_s;
-};
-
-/* Takes or renews the cluster's one maintenance lease, unless another holder has it. `holder` is a
- * random token of this process. With 0 seconds it releases the lease. */
-CB_MUST_USE bool ctl_admin_lease(struct ctl_leader *l,
-                                 uint64_t holder,
-                                 uint64_t member_id,
-                                 uint32_t seconds,
-                                 struct ctl_lease *out);
-
 #endif

@@ -30,16 +30,20 @@ bool ctl_maintenance_is_held(const struct ctl_maintenance *m)
     return uv_hrtime() < m->valid_ns;
 }
 
+/* Takes or renews the lease, or releases it with 0 seconds. The reply is CB_REPLY_DONE unless
+ * another holder has it. */
 static bool
-request(struct ctl_maintenance *m, uint32_t seconds, struct ctl_lease *out, struct cb_buf *error)
+request(struct ctl_maintenance *m, uint32_t seconds, struct cb_reply *out, struct cb_buf *error)
 {
     struct ctl_targets t = {
         .v = {m->leader}, .n = 1, .cluster = m->cluster, .timeout_ns = REQUEST_NS};
     for (unsigned i = 0; t.n < CB_CLUSTER_NODES_MAX && m->others[i][0] != '\0'; i++) {
         t.v[t.n++] = m->others[i];
     }
+    const struct cb_command command = {
+        .op = CB_OP_LEASE, .token = m->holder, .id = m->member, .delay = seconds};
     struct ctl_leader *leader = ctl_leader_open(&t, error);
-    bool ok = ctl_admin_lease(leader, m->holder, m->member, seconds, out);
+    bool ok = ctl_admin_apply(leader, &command, 1, out);
     ctl_leader_close(leader);
     return ok;
 }
@@ -59,7 +63,7 @@ static void remember_addresses(struct ctl_maintenance *m, const struct ctl_statu
 
 static bool take_lease(struct ctl_maintenance *m, const struct ctl_status *s, struct cb_buf *why)
 {
-    struct ctl_lease lease;
+    struct cb_reply lease;
     remember_addresses(m, s);
     m->renewed_ns = uv_hrtime();
     m->has_lease = true;
@@ -67,9 +71,9 @@ static bool take_lease(struct ctl_maintenance *m, const struct ctl_status *s, st
         cb_buf_append_str(why, "; the maintenance lease was not granted");
         return false;
     }
-    m->has_lease = lease.is_granted;
-    if (!lease.is_granted) {
-        ctl_status_describe_lease(s, lease.member, lease.left_s, why);
+    m->has_lease = lease.code == CB_REPLY_DONE;
+    if (!m->has_lease) {
+        ctl_status_describe_lease(s, lease.id, lease.count, why);
         return false;
     }
     m->valid_ns = m->renewed_ns + m->seconds * CB_NS_PER_S * 2 / 3;
@@ -79,14 +83,14 @@ static bool take_lease(struct ctl_maintenance *m, const struct ctl_status *s, st
 void ctl_maintenance_renew(struct ctl_maintenance *m)
 {
     struct cb_buf ignored = CB_BUF_NULL; /* the next call tries again */
-    struct ctl_lease lease;
+    struct cb_reply lease;
     uint64_t now_ns = uv_hrtime();
     if (m->has_lease &&
         now_ns - m->renewed_ns >= cb_min(m->seconds * CB_NS_PER_S / 6, REQUEST_NS) &&
         request(m, m->seconds, &lease, &ignored)) {
         m->renewed_ns = now_ns;
-        m->has_lease = lease.is_granted;
-        if (!lease.is_granted) {
+        m->has_lease = lease.code == CB_REPLY_DONE;
+        if (!m->has_lease) {
             fputs("warning: the maintenance lease expired, and another command has it now\n",
                   stderr);
         }
@@ -97,7 +101,7 @@ void ctl_maintenance_renew(struct ctl_maintenance *m)
 void ctl_maintenance_end(struct ctl_maintenance *m, uint32_t seconds)
 {
     struct cb_buf ignored = CB_BUF_NULL;
-    struct ctl_lease lease;
+    struct cb_reply lease;
     if (m->has_lease) {
         (void)!request(m, (uint32_t)cb_min(seconds, m->seconds), &lease,
                        &ignored); /* or it expires */
