@@ -80,8 +80,7 @@ json_t *ctl_group_json(const struct wire_group_row *g)
     struct cb_buf text = CB_BUF_NULL;
     ctl_text_escape(&text, g->name, SIZE_MAX);
     ctl_json_set_bytes(object, "name", "name_base64", g->name);
-    ctl_json_set(object, "text", ctl_json_text(cb_buf_span(&text)));
-    cb_buf_fini(&text);
+    ctl_json_set(object, "text", ctl_json_take_text(&text));
     ctl_json_set_number(object, "jobs", g->jobs);
     ctl_json_set_number(object, "ready", g->ready);
     ctl_json_set_number(object, "reserved", g->reserved);

@@ -29,6 +29,13 @@ json_t *ctl_json_text(struct cb_span text)
     return json_stringn(text.len > 0 ? (const char *)text.ptr : "", text.len);
 }
 
+json_t *ctl_json_take_text(struct cb_buf *text)
+{
+    json_t *string = ctl_json_text(cb_buf_span(text));
+    cb_buf_fini(text);
+    return string;
+}
+
 /* RFC 4648, section 4. */
 static json_t *base64(struct cb_span bytes)
 {
@@ -44,9 +51,7 @@ static json_t *base64(struct cb_span bytes)
             cb_buf_append(&text, i <= left ? &digits[group >> (18 - 6 * i) & 63] : "=", 1);
         }
     }
-    json_t *string = ctl_json_text(cb_buf_span(&text));
-    cb_buf_fini(&text);
-    return string;
+    return ctl_json_take_text(&text);
 }
 
 /* Returns null for an empty text, and for one that is no UTF-8. */
@@ -245,9 +250,7 @@ static json_t *policy_value(enum cb_policy_key key, const struct cb_policy_value
 {
     struct cb_buf text = CB_BUF_NULL;
     ctl_policy_format_value(&text, key, v);
-    json_t *string = ctl_json_text(cb_buf_span(&text));
-    cb_buf_fini(&text);
-    return string;
+    return ctl_json_take_text(&text);
 }
 
 json_t *ctl_json_policy_values(const struct cb_policy *p)

@@ -34,6 +34,8 @@ json_t *ctl_json_tube_counts(const struct ctl_policies *all, struct cb_span tube
 json_t *ctl_json_policy_values(const struct cb_policy *p);
 /* NULL when it is no UTF-8. */
 json_t *ctl_json_text(struct cb_span text);
+/* The same, and frees the buffer. */
+json_t *ctl_json_take_text(struct cb_buf *text);
 /* Returns null for an empty text. Bytes that are not UTF-8 become U+FFFD. */
 json_t *ctl_json_any_text(struct cb_span text);
 /* Takes `value`. */

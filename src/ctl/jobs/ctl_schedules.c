@@ -306,18 +306,11 @@ void ctl_schedule_format_seconds(struct cb_buf *out, uint32_t seconds)
     cb_buf_printf(out, "%u%c", seconds / units[i], "dhms"[i]);
 }
 
-static json_t *take_text(struct cb_buf *text)
-{
-    json_t *string = ctl_json_text(cb_buf_span(text));
-    cb_buf_fini(text);
-    return string;
-}
-
 static json_t *local_time(const struct calendar *c, int64_t at_s)
 {
     struct cb_buf text = CB_BUF_NULL;
     cb_date_format(&text, at_s, zone_at(&c->zone, at_s).offset_s);
-    return take_text(&text);
+    return ctl_json_take_text(&text);
 }
 
 static bool is_planned(const struct ctl_schedule *s)
@@ -362,7 +355,7 @@ json_t *ctl_schedule_json(const struct ctl_schedule *row, struct zone_files *zon
     }
     ctl_json_set(object, "name", ctl_json_text(s->name));
     ctl_json_set(object, "tube", ctl_json_text(s->tube));
-    ctl_json_set(object, "every", s->every_s != 0 ? take_text(&every) : json_null());
+    ctl_json_set(object, "every", s->every_s != 0 ? ctl_json_take_text(&every) : json_null());
     ctl_json_set(object, "cron", s->every_s == 0 ? ctl_json_text(s->cron) : json_null());
     ctl_json_set(object, "zone", s->zone.len > 0 ? ctl_json_text(s->zone) : json_string("UTC"));
     ctl_json_set_number(object, "priority", s->pri);

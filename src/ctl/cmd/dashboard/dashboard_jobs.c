@@ -131,8 +131,7 @@ static json_t *with_preview(json_t *job, struct cb_span body, uint64_t size)
 {
     struct cb_buf text = CB_BUF_NULL;
     ctl_text_preview(&text, cb_span(body.ptr, cb_min(body.len, PREVIEW_BYTES)), size, SIZE_MAX);
-    ctl_json_set(job, "text", ctl_json_text(cb_buf_span(&text)));
-    cb_buf_fini(&text);
+    ctl_json_set(job, "text", ctl_json_take_text(&text));
     return job;
 }
 
@@ -277,8 +276,7 @@ static json_t *with_body(json_t *job, struct cb_span body, uint64_t size)
 {
     struct cb_buf text = CB_BUF_NULL;
     ctl_text_escape_lines(&text, ctl_text_whole_characters(body, size));
-    ctl_json_set(job, "text", ctl_json_text(cb_buf_span(&text)));
-    cb_buf_fini(&text);
+    ctl_json_set(job, "text", ctl_json_take_text(&text));
     return job;
 }
 
