@@ -30,12 +30,9 @@ static json_t *counters_of(const struct wire_status *s)
 {
     json_t *counters = json_object();
     for (uint32_t i = 0; i < s->n_counters; i++) {
-        char key[128];
-        size_t len =
-            s->counters[i].name.len < sizeof(key) ? s->counters[i].name.len : sizeof(key) - 1;
-        memcpy(key, s->counters[i].name.ptr, len);
-        key[len] = '\0';
-        set(counters, key, number(s->counters[i].value));
+        const struct wire_status_counter *c = &s->counters[i];
+        CB_ASSERT(json_object_setn_new(counters, (const char *)c->name.ptr, c->name.len,
+                                       number(c->value)) == 0);
     }
     return counters;
 }
