@@ -52,12 +52,4 @@ void cb_service_wait(void);
 /* Raises the soft limit of open descriptors to the hard one; returns what holds afterwards. */
 uint64_t cb_service_raise_descriptor_limit(void);
 
-struct cb_service_descriptors {
-    uint64_t used;
-    uint64_t limit;
-};
-
-/* For a message: looks at each of them. */
-struct cb_service_descriptors cb_service_descriptors(void);
-
 #endif

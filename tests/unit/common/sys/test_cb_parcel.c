@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "common/sys/cb_service.h"
+#include "common/metrics/process.h"
 
 #define COUNT 600 /* more than two messages hold */
 #define WIDTH 200
@@ -57,14 +57,14 @@ static void without_room_nothing_comes_out(CB_UNUSED void **state)
     struct cb_parcel p = {.fds = NULL};
     struct rlimit limit;
     int fd = pack();
-    uint64_t used = cb_service_descriptors().used;
+    uint64_t used = process_descriptors().used;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){COUNT / 2, limit.rlim_max}), 0);
     assert_int_equal(cb_parcel_unpack(&p, fd), EMFILE);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
     assert_int_equal(cb_parcel_unpack(&p, fd), EBADMSG); /* the rest is no parcel */
     assert_int_equal(p.n_fds, 0);
-    assert_int_equal(cb_service_descriptors().used, used);
+    assert_int_equal(process_descriptors().used, used);
     (void)close(fd);
 }
 
