@@ -245,8 +245,8 @@ static void parser_init(struct parser *p, const struct cb_options *spec, bool *g
     p->longs = cb_calloc(spec->count + 1, sizeof *p->longs);
     p->given = given;
     size_t longs = 0;
-    /* "+": stop at the first operand. ":": tell a missing argument from an unknown option. */
-    cb_buf_append_str(&p->shorts, spec->stop_at_operand ? "+:" : ":");
+    /* ":": tell a missing argument from an unknown option. */
+    cb_buf_append_str(&p->shorts, ":");
     for (size_t i = 0; i < spec->count; i++) {
         const struct cb_option *o = &spec->options[i];
         CB_ASSERT(o->short_name != 0 || o->long_name != NULL);

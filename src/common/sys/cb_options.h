@@ -65,7 +65,6 @@ struct cb_options {
     const char *program;  /* as in the usage line */
     const char *summary;  /* one sentence for --help */
     const char *operands; /* in the usage line, e.g. "COMMAND [ARG...]"; NULL: none are allowed */
-    bool stop_at_operand; /* what follows the first operand belongs to a sub-command */
     const struct cb_option *options;
     size_t count;
 };

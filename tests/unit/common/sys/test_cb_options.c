@@ -193,10 +193,6 @@ static void operands(void **state)
     spec.operands = "COMMAND";
     assert_int_equal(parse("status -n x more"), CB_OPTIONS_OK);
     assert_int_equal(operand, 3); /* both operands stand at the end */
-    spec.stop_at_operand = true;
-    assert_int_equal(parse("-n x status --json"), CB_OPTIONS_OK);
-    assert_int_equal(operand, 3);
-    spec.stop_at_operand = false;
     assert_int_equal(parse("-n x -- -q"), CB_OPTIONS_OK);
     assert_int_equal(operand, 4);
     spec.operands = NULL;
