@@ -21,8 +21,7 @@
 
 /* The contents of the queue. */
 struct budget_queue {
-    uint64_t jobs, tubes, body_bytes;
-    uint64_t resends; /* puts that dedup-window remembers; they outlive their jobs */
+    uint64_t jobs, body_bytes;
 };
 
 /* ---- memory ---- */

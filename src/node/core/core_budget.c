@@ -7,9 +7,7 @@
 struct budget_queue core_queue(const struct core *c)
 {
     return (struct budget_queue){.jobs = jsm_job_count(c->machine),
-                                 .tubes = jsm_read_tube_count(c->machine),
-                                 .body_bytes = jsm_body_bytes(c->machine),
-                                 .resends = jsm_read_resend_count(c->machine)};
+                                 .body_bytes = jsm_body_bytes(c->machine)};
 }
 
 struct budget_disk core_disk(const struct core *c)
