@@ -9,7 +9,7 @@
 
 const struct cb_policy_spec cb_policy_specs[CB_POLICY_KEY_END] = {
 #define CB_POLICY_KEY(symbol, name, syntax, level, placeholder, help)                              \
-    {name, placeholder, help, CB_SYNTAX_##syntax, level},
+    {name, CB_SYNTAX_##syntax, level},
 #include "common/base/cb_policy.def"
 };
 

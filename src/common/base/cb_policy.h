@@ -48,7 +48,7 @@ enum cb_throttle {
 #define CB_POLICY_SECONDS_MAX (UINT64_C(10) * 366 * 24 * 3600)
 
 struct cb_policy_spec {
-    const char *name, *placeholder, *help;
+    const char *name;
     enum cb_policy_syntax syntax;
     uint32_t level;
 };
