@@ -12,11 +12,6 @@
 
 static const char *const mode_names[] = {"allow", "prefer", "require"};
 
-const char *tls_mode_name(enum tls_mode mode)
-{
-    return mode_names[mode];
-}
-
 static bool tls_mode_parse(const char *text, enum tls_mode *out)
 {
     for (enum tls_mode mode = TLS_MODE_ALLOW; mode <= TLS_MODE_REQUIRE; mode++) {

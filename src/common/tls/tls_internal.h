@@ -53,7 +53,6 @@ void tls_unlock(void);
 /* Returns a number that grows with each reload in this process. It needs no lock. */
 uint64_t tls_reloads(void);
 
-const char *tls_mode_name(enum tls_mode mode);
 /* Returns a digest of the current content of the files of `t`. */
 uint64_t tls_watch_digest(const struct tls *t);
 

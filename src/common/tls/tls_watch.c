@@ -44,7 +44,7 @@ void tls_poll(struct tls *t)
         return;
     }
     const struct tls_config config = {
-        .cert = t->path, .key = t->key_path, .ca = t->ca_path, .mode = tls_mode_name(t->mode)};
+        .cert = t->path, .key = t->key_path, .ca = t->ca_path, .mode = tls_mode_text(t)};
     struct cb_buf error = CB_BUF_NULL;
     if (!tls_reload(t, &config, &error) && t->watch.rejected != digest) {
         t->watch.rejected = digest;
