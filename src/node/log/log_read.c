@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 
 bool log_reader_corrupt(struct log_reader *o, const char *fmt, ...)
@@ -41,15 +42,10 @@ static struct cb_span file_from(const struct log_reader *o, size_t at)
     return at < all.len ? cb_span(all.ptr + at, all.len - at) : CB_SPAN_NULL;
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void count_record(struct log_reader *o, const struct log_record *r)
 {
-    o->seen = larger(o->seen, r->seq);
-    o->proven = larger(o->proven, r->durable);
+    o->seen = cb_max(o->seen, r->seq);
+    o->proven = cb_max(o->proven, r->durable);
 }
 
 /* ---- the first pass ---- */
@@ -99,11 +95,11 @@ static void find_run(struct log_reader *o, struct log_image *g)
         count_record(o, &r);
         g->last_seq = r.seq;
         g->low = r.first < g->low ? r.first : g->low;
-        g->last = larger(g->last, r.first + r.count - 1);
+        g->last = cb_max(g->last, r.first + r.count - 1);
         g->end += size;
     } while (log_record_read_salted(file_from(o, g->end), g->salt, &r, &size) &&
              r.seq == g->last_seq + 1);
-    o->reach = larger(o->reach, larger(g->last_seq, g->last + 1));
+    o->reach = cb_max(o->reach, cb_max(g->last_seq, g->last + 1));
 }
 
 bool log_is_own_name(const char *name)
@@ -124,7 +120,7 @@ static void add_image(void *ctx, const char *name)
     cb_list_init(&g->link);
     g->size = bytes.len;
     g->number = is_open ? strtoull(name + 5, NULL, 10) : 0;
-    o->names = larger(o->names, g->number);
+    o->names = cb_max(o->names, g->number);
     if (log_record_is_old(bytes)) {
         g->kind = is_open ? LOG_OLD_OPEN : LOG_OLD_CLOSED;
     } else if (log_record_may_begin(bytes)) {
@@ -155,7 +151,7 @@ static bool read_stray(const struct log_reader *o,
     /* Format 2 has no salt, so rule out what the log cannot have written here: each record since
      * the run takes at least one block. In doubt the record counts, and the log is refused. */
     uint64_t before =
-        g->kind == LOG_OWN ? g->last_seq : larger(o->reach, log_replay_next(&o->replay));
+        g->kind == LOG_OWN ? g->last_seq : cb_max(o->reach, log_replay_next(&o->replay));
     return o->salt != 0 || (r->seq <= before + 1 + (at - g->end) / LOG_BLOCK &&
                             r->durable < r->seq && log_record_is_padded(bytes));
 }

@@ -3,6 +3,7 @@
 #include "node/proposer/prop_flow.h"
 
 #include "common/base/cb_assert.h"
+#include "common/base/cb_math.h"
 #include "node/entry/entry_decoder.h"
 
 /* Of one session, before the next one has its turn. */
@@ -496,11 +497,6 @@ void prop_batch_reset(struct proposer *p)
     p->counts_ns = 0;
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t next_entry_ns(const struct proposer *p)
 {
     if (p->retry_ns != 0) {
@@ -517,22 +513,22 @@ static uint64_t next_entry_ns(const struct proposer *p)
     if (allowed != 0 && needs_entry(p, boot)) {
         return allowed;
     }
-    uint64_t next = p->is_serving ? earlier(p->lease_check_ns, counts_due_ns(p)) : JSM_NEVER;
-    next = p->order.hold_ns != 0 ? earlier(next, p->order.hold_ns) : next;
+    uint64_t next = p->is_serving ? cb_min(p->lease_check_ns, counts_due_ns(p)) : JSM_NEVER;
+    next = p->order.hold_ns != 0 ? cb_min(next, p->order.hold_ns) : next;
     uint64_t due = p->is_serving ? jsm_next_due_ns(p->machine) : JSM_NEVER;
     due = p->n_flights > 0 && p->last_stamp_ns >= due ? JSM_NEVER : due;
-    due = p->is_serving ? earlier(due, chore_due_ns(p)) : due;
+    due = p->is_serving ? cb_min(due, chore_due_ns(p)) : due;
     if (due == JSM_NEVER) {
         return next;
     }
     uint64_t now = prop_clock_now(&p->clock, boot);
     due += PROPOSER_GRACE_NS;
-    return earlier(next, due > now ? boot + (due - now) : boot);
+    return cb_min(next, due > now ? boot + (due - now) : boot);
 }
 
 uint64_t prop_batch_next_ns(const struct proposer *p)
 {
-    return p->is_leading ? earlier(next_entry_ns(p), prop_confirm_next_ns(p)) : JSM_NEVER;
+    return p->is_leading ? cb_min(next_entry_ns(p), prop_confirm_next_ns(p)) : JSM_NEVER;
 }
 
 uint64_t prop_batch_count(const struct proposer *p, enum jsm_counter c)

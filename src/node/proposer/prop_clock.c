@@ -48,11 +48,6 @@ bool prop_clock_is_synced(const struct prop_clock *c)
     return c->is_synced || c->n_others == 0;
 }
 
-static uint64_t since(uint64_t then, uint64_t now)
-{
-    return now > then ? now - then : 0;
-}
-
 static void set(struct prop_clock *c, uint64_t now_ns, uint64_t boot_ns)
 {
     c->is_known = true;
@@ -62,7 +57,7 @@ static void set(struct prop_clock *c, uint64_t now_ns, uint64_t boot_ns)
 
 static uint64_t reading(const struct prop_clock *c, uint64_t boot_ns)
 {
-    return c->now_ns + since(c->boot_ns, boot_ns);
+    return c->now_ns + cb_excess(boot_ns, c->boot_ns);
 }
 
 uint64_t prop_clock_now(const struct prop_clock *c, uint64_t boot_ns)
@@ -77,7 +72,7 @@ uint64_t prop_clock_by_wall(const struct prop_clock *c, uint64_t wall_ns)
     if (c->stored_wall_ns == 0 || c->stored_index < c->begun) {
         return 0;
     }
-    uint64_t now = c->stored_ns + since(c->stored_wall_ns, wall_ns);
+    uint64_t now = c->stored_ns + cb_excess(wall_ns, c->stored_wall_ns);
     return now > c->last_ns ? now : c->last_ns;
 }
 
@@ -87,7 +82,7 @@ estimate(const struct prop_clock *c, uint64_t boot_ns, uint64_t wall_ns)
 {
     const struct prop_clock_anchor *a = &c->anchor;
     if (a->index != 0 && a->index >= c->begun) {
-        uint64_t now = cb_max(a->now_ns + since(a->boot_ns, boot_ns), c->last_ns);
+        uint64_t now = cb_max(a->now_ns + cb_excess(boot_ns, a->boot_ns), c->last_ns);
         return (struct prop_clock_word){.now_ns = now, .index = a->index};
     }
     uint64_t now = prop_clock_by_wall(c, wall_ns);
@@ -116,7 +111,7 @@ static void note_basis(struct prop_clock *c, const struct prop_clock_entry *e)
 static void follow(struct prop_clock *c, uint64_t now_ns, uint64_t boot_ns)
 {
     if (c->is_known) {
-        c->set_back_ns = since(now_ns, reading(c, boot_ns) + c->set_back_ns);
+        c->set_back_ns = cb_excess(reading(c, boot_ns) + c->set_back_ns, now_ns);
         c->is_synced = c->is_synced && c->set_back_ns <= PROP_CLOCK_SET_BACK_NS;
     }
     set(c, now_ns, boot_ns);
@@ -250,7 +245,7 @@ read_all(const struct prop_clock *c, uint64_t boot_ns, uint64_t wall_ns, struct 
     add(r, estimate(c, boot_ns, wall_ns).now_ns);
     for (uint32_t i = 0; i < c->n_others; i++) {
         const struct prop_clock_other *o = &c->others[i];
-        uint64_t age = since(o->boot_ns, boot_ns);
+        uint64_t age = cb_excess(boot_ns, o->boot_ns);
         if (o->has_answered && age <= PROP_CLOCK_FRESH_NS) {
             add(r, o->now_ns == 0 || o->index < c->begun ? 0 : o->now_ns + age);
         }

@@ -1,6 +1,7 @@
 /* Answers to reads (design D5). They are made when the stream takes them: the machine can only have
  * gone on since the read's own entry or round, so the answer is one that the client could have got,
  * and nothing has to be kept meanwhile. */
+#include "common/base/cb_math.h"
 #include "common/base/cb_namespace.h"
 #include "node/jsm/jsm_namespace.h"
 #include "node/proposer/prop_flow.h"
@@ -23,11 +24,6 @@ static uint64_t moment_ns(const struct proposer *p)
 uint64_t prop_read_elapsed_ns(const struct proposer *p)
 {
     return moment_ns(p) - jsm_stamp_ns(p->machine);
-}
-
-static uint64_t less(uint64_t left_ns, uint64_t elapsed_ns)
-{
-    return left_ns > elapsed_ns ? left_ns - elapsed_ns : 0;
 }
 
 static bool may_see(const struct prop_read *r, struct cb_span tube)
@@ -226,7 +222,7 @@ static void answer_tube(struct proposer *p, const struct prop_read *r, struct wi
     out->stats_kind = WIRE_STATS_TUBE;
     v.using_ += more;
     v.watching += more;
-    v.pause_left_ns = less(v.pause_left_ns, prop_read_elapsed_ns(p));
+    v.pause_left_ns = cb_excess(v.pause_left_ns, prop_read_elapsed_ns(p));
 #define CB_STAT(name, type, key, level) out->stats.tube.name = v.name;
 #include "common/base/cb_tube_stat.def"
 }
@@ -238,7 +234,7 @@ static bool read_job_stats(const struct proposer *p, uint64_t id, struct cb_job_
         return false;
     }
     v.age_ns += prop_read_elapsed_ns(p);
-    v.left_ns = less(v.left_ns, prop_read_elapsed_ns(p));
+    v.left_ns = cb_excess(v.left_ns, prop_read_elapsed_ns(p));
 #define CB_STAT(name, type, key, level) out->name = v.name;
 #include "common/base/cb_job_stat.def"
     return true;
@@ -254,8 +250,8 @@ bool prop_read_grant_stats(const struct proposer *p,
         return false;
     }
     /* The proxy relies on the time that is left, and a slow commit keeps the state in the past. */
-    uint64_t behind_ns = less(prop_clock_now(&p->clock, prop_boottime(p)), moment_ns(p));
-    out->left_ns = less(out->left_ns, behind_ns);
+    uint64_t behind_ns = cb_excess(prop_clock_now(&p->clock, prop_boottime(p)), moment_ns(p));
+    out->left_ns = cb_excess(out->left_ns, behind_ns);
     return true;
 }
 

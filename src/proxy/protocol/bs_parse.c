@@ -1,5 +1,6 @@
 #include "proxy/protocol/bs_parse.h"
 
+#include "common/base/cb_math.h"
 #include "proxy/protocol/bs_line.h"
 
 _Static_assert(CB_LINE_MAX <= UINT8_MAX, "line_len is one byte");
@@ -22,11 +23,6 @@ void bs_parser_set_job_size_max(struct bs_parser *p, uint32_t job_size_max)
 void bs_parser_fini(struct bs_parser *p)
 {
     cb_buf_fini(&p->body);
-}
-
-static size_t min_size(size_t a, size_t b)
-{
-    return a < b ? a : b;
 }
 
 /* Where the first CRLF at or after `from` starts. */
@@ -68,7 +64,7 @@ static enum bs_parse_result
 step_line(struct bs_parser *p, struct cb_span in, size_t *used, struct bs_command *c)
 {
     size_t old_len = p->line_len;
-    size_t len = old_len + min_size(in.len, CB_LINE_MAX - old_len);
+    size_t len = old_len + cb_min(in.len, CB_LINE_MAX - old_len);
     const uint8_t *text = in.ptr; /* a line that came whole is read where it lies */
     if (old_len > 0) {
         memcpy(p->line + old_len, in.ptr, len - old_len);
@@ -116,10 +112,10 @@ step_line_rest(struct bs_parser *p, struct cb_span in, size_t *used, struct bs_c
 static enum bs_parse_result step_body(struct bs_parser *p, struct cb_span in, size_t *used)
 {
     uint64_t kept_len = (uint64_t)p->put.body_len + sizeof(crlf);
-    *used = min_size(in.len, p->put.body_len - cb_buf_len(&p->body));
+    *used = cb_min(in.len, p->put.body_len - cb_buf_len(&p->body));
     cb_buf_append(&p->body, in.ptr, *used);
     if (p->skip_len > kept_len) {
-        size_t cut = min_size(in.len - *used, (size_t)(p->skip_len - kept_len));
+        size_t cut = cb_min(in.len - *used, (size_t)(p->skip_len - kept_len));
         p->skip_len -= cut;
         *used += cut;
     }
