@@ -61,27 +61,15 @@ bool tls_name_is_valid(struct cb_span name)
     return name.len > 0 && name.len < TLS_NAME_MAX;
 }
 
-/* Takes what stands before the next slash, and the slash, off `rest`. Empty without one. */
-static struct cb_span take_segment(struct cb_span *rest)
-{
-    const uint8_t *slash = memchr(rest->ptr, '/', rest->len);
-    if (slash == NULL) {
-        return CB_SPAN_NULL;
-    }
-    struct cb_span segment = cb_span(rest->ptr, (size_t)(slash - rest->ptr));
-    *rest = cb_span(slash + 1, rest->len - segment.len - 1);
-    return segment;
-}
-
 bool tls_identity_parse(struct tls_identity *out, struct cb_span uri)
 {
     size_t skip = strlen(SCHEME);
-    if (uri.len < skip || memcmp(uri.ptr, SCHEME, skip) != 0) {
+    if (!cb_span_starts_with(uri, SCHEME)) {
         return false;
     }
     struct cb_span rest = cb_span(uri.ptr + skip, uri.len - skip);
-    struct cb_span cluster = take_segment(&rest);
-    struct cb_span word = take_segment(&rest);
+    struct cb_span cluster = cb_span_cut(&rest, '/');
+    struct cb_span word = cb_span_cut(&rest, '/');
     struct cb_span ns = CB_SPAN_NULL;
     const uint8_t *query = memmem(rest.ptr, rest.len, QUERY, strlen(QUERY));
     if (query != NULL) {

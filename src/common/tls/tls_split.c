@@ -18,11 +18,6 @@ static size_t find(struct cb_span s, const char *text)
     return at != NULL ? (size_t)(at - s.ptr) : s.len;
 }
 
-static bool starts_with(struct cb_span s, const char *text)
-{
-    return s.len >= strlen(text) && memcmp(s.ptr, text, strlen(text)) == 0;
-}
-
 static struct cb_span after(struct cb_span s, size_t len)
 {
     return cb_span(s.ptr + len, s.len - len);
@@ -40,7 +35,7 @@ static size_t line_len(struct cb_span s)
 static size_t pem_list_len(struct cb_span s)
 {
     size_t skip = strlen(BEGIN);
-    if (!starts_with(s, BEGIN)) {
+    if (!cb_span_starts_with(s, BEGIN)) {
         return 0;
     }
     struct cb_span block = cb_span(s.ptr, skip + find(after(s, skip), BEGIN));
@@ -98,7 +93,8 @@ struct tls_parts tls_split(struct cb_span text)
             is_line_start = true;
             continue;
         }
-        parts.unreadable += starts_with(text, END "X509 CRL"); /* it has lost its first line */
+        /* Such a list has lost its first line. */
+        parts.unreadable += cb_span_starts_with(text, END "X509 CRL");
         /* A list that is commented out must stay so. */
         len = is_line_start && text.ptr[0] == '#' ? line_len(text) : 1;
         for (size_t i = 0; i < len; i++) {

@@ -119,27 +119,15 @@ void roster_format(const struct roster *r, struct cb_buf *out)
     }
 }
 
-/* Takes what stands before `end` off the front of `text`; nothing when `end` is missing. */
-static struct cb_span take_word(struct cb_span *text, char end)
-{
-    const uint8_t *stop = memchr(text->ptr, end, text->len);
-    if (stop == NULL) {
-        return CB_SPAN_NULL;
-    }
-    struct cb_span word = cb_span(text->ptr, (size_t)(stop - text->ptr));
-    *text = cb_span(stop + 1, text->len - word.len - 1);
-    return word;
-}
-
 bool roster_parse(struct roster *r, struct cb_span text)
 {
     r->n = 0;
     while (text.len > 0) {
         char digits[2 * sizeof("18446744073709551615")];
         char *rest;
-        struct cb_span id = take_word(&text, ' ');
-        struct cb_span name = take_word(&text, ' ');
-        struct cb_span grpc = take_word(&text, '\n');
+        struct cb_span id = cb_span_cut(&text, ' ');
+        struct cb_span name = cb_span_cut(&text, ' ');
+        struct cb_span grpc = cb_span_cut(&text, '\n');
         if (!copy_text(digits, sizeof(digits), id) ||
             !roster_add(r, strtoull(digits, &rest, 10), name, grpc)) {
             return false;

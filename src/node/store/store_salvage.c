@@ -62,10 +62,9 @@ static struct slot *slots_of(const struct cb_buf *table, size_t *n)
 /* A page that is found outside its tree does not say which table it belongs to. */
 static bool is_note(struct cb_span key)
 {
-    size_t prefix = strlen(STORE_LOCAL_PREFIX);
     return cb_span_eq(key, cb_span_str(STORE_META_KEY)) ||
            (key.len == STORE_CHUNK_KEY_SIZE && key.ptr[0] == STORE_CHUNK_PREFIX) ||
-           (key.len >= prefix && memcmp(key.ptr, STORE_LOCAL_PREFIX, prefix) == 0);
+           cb_span_starts_with(key, STORE_LOCAL_PREFIX);
 }
 
 /* Returns the file offset of a leaf node's value, or 0 if the node is invalid. */

@@ -15,11 +15,6 @@ static bool next_line(struct cb_span *rest, struct cb_span *line)
     return end != NULL;
 }
 
-static bool begins(struct cb_span text, const char *prefix)
-{
-    return text.len >= strlen(prefix) && memcmp(text.ptr, prefix, strlen(prefix)) == 0;
-}
-
 static struct cb_span key_of(struct cb_span line)
 {
     const uint8_t *colon = memmem(line.ptr, line.len, ": ", 2);
@@ -33,7 +28,7 @@ void migrate_yaml_add(struct cb_span stats,
 {
     for (struct cb_span line; next_line(&stats, &line);) {
         struct cb_span key = key_of(line);
-        if (begins(key, prefix)) {
+        if (cb_span_starts_with(key, prefix)) {
             cb_buf_append(out, key.ptr, key.len);
             cb_buf_printf(out, ": %" PRIu64 "\n",
                           beanstalk_stats_number(line, key) + beanstalk_stats_number(more, key));
@@ -58,7 +53,7 @@ void migrate_yaml_set(struct cb_span stats, const char *key, uint64_t value, str
 bool migrate_yaml_next_missing(struct cb_span *list, struct cb_span other, struct cb_span *name)
 {
     for (struct cb_span line; next_line(list, &line);) {
-        if (begins(line, "- ") &&
+        if (cb_span_starts_with(line, "- ") &&
             (other.len == 0 || memmem(other.ptr, other.len, line.ptr, line.len) == NULL)) {
             *name = cb_span(line.ptr + 2, line.len - 3);
             return true;
