@@ -137,10 +137,10 @@ static void add_process(struct cb_buf *out, const struct bs_stats *s)
     add_us(out, "rusage-utime", s->rusage_utime_us);
     add_us(out, "rusage-stime", s->rusage_stime_us);
     add_number(out, "uptime", s->uptime_s);
-    add_number(out, "binlog-oldest-index", s->binlog_oldest_index);
-    add_number(out, "binlog-current-index", s->binlog_current_index);
-    add_number(out, "binlog-records-migrated", s->binlog_records_migrated);
-    add_number(out, "binlog-records-written", s->binlog_records_written);
+    add_number(out, "binlog-oldest-index", 0);
+    add_number(out, "binlog-current-index", 0);
+    add_number(out, "binlog-records-migrated", 0);
+    add_number(out, "binlog-records-written", 0);
     add_number(out, "binlog-max-size", s->binlog_max_size);
     add_plain(out, "draining", s->draining ? "true" : "false");
     add_plain(out, "id", s->id);

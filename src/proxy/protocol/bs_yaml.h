@@ -38,10 +38,6 @@ struct bs_stats {
     uint64_t rusage_utime_us; /* microseconds */
     uint64_t rusage_stime_us; /* microseconds */
     uint64_t uptime_s;
-    uint64_t binlog_oldest_index;
-    uint64_t binlog_current_index;
-    uint64_t binlog_records_migrated;
-    uint64_t binlog_records_written;
     uint64_t binlog_max_size; /* bytes */
     bool draining;
     const char *id;       /* 16 hexadecimal digits */

@@ -61,10 +61,10 @@ static const char stats_text[] = "---\n"
                                  "rusage-utime: 15.000016\n"
                                  "rusage-stime: 0.999999\n"
                                  "uptime: 17\n"
-                                 "binlog-oldest-index: 18\n"
-                                 "binlog-current-index: 19\n"
-                                 "binlog-records-migrated: 20\n"
-                                 "binlog-records-written: 21\n"
+                                 "binlog-oldest-index: 0\n"
+                                 "binlog-current-index: 0\n"
+                                 "binlog-records-migrated: 0\n"
+                                 "binlog-records-written: 0\n"
                                  "binlog-max-size: 10485760\n"
                                  "draining: false\n"
                                  "id: 0123456789abcdef\n"
@@ -93,10 +93,6 @@ static struct bs_stats example(void)
         .rusage_utime_us = 15000016,
         .rusage_stime_us = 999999,
         .uptime_s = 17,
-        .binlog_oldest_index = 18,
-        .binlog_current_index = 19,
-        .binlog_records_migrated = 20,
-        .binlog_records_written = 21,
         .binlog_max_size = 10485760,
         .draining = false,
         .id = "0123456789abcdef",
