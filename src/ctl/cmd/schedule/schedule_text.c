@@ -177,6 +177,7 @@ static bool parse_line(const struct words *w,
     struct schedule_options options = {0};
     char *argv[WORDS_MAX + 2] = {program};
     int first = 0;
+    CB_ASSERT(w->n >= 0 && w->n <= WORDS_MAX);
     memcpy(argv + 1, w->word, (size_t)w->n * sizeof(argv[0]));
     /* A line of a crontab has no options, and lacks more than --tube. */
     if (has_option(w) &&
