@@ -65,7 +65,8 @@ def execute(command: list[str], log: pathlib.Path) -> int:
 
 def build(preset: str, log: pathlib.Path) -> bool:
     with locked(ROOT / f"build/{preset}.lock"):
-        return all(execute(["cmake", *words, "--preset", preset], log) == 0 for words in ([], ["--build"]))
+        return (execute(["cmake", "--preset", preset], log) == 0
+                and execute(["cmake", "--build", "--preset", preset], log) == 0)
 
 
 class Runner:

@@ -24,7 +24,7 @@ def functions_of(script):
 
 def main(build):
     listing = subprocess.check_output(
-        ["ctest", "--test-dir", f"{build}/tests/system", "-Clong", "--show-only=json-v1"])
+        ["ctest", "--test-dir", f"{build}/tests/system", "-C", "long", "--show-only=json-v1"])
     commands = [set(test["command"]) for test in json.loads(listing)["tests"]]
     findings = []
     for script in sorted(set(SYSTEM.glob("*/*.py")) - BY_HAND):

@@ -86,7 +86,8 @@ def clear_keeps_a_job_that_is_updated_meanwhile(options):
                 stop.set()
             producer.result()
         c.tool("clear", "default", "--where", "v=bad", "--yes", c.via_nodes)
-        equal({job["id"]: job["state"] for job in c.tool.json("jobs", "default", "--limit", 0, c.via_nodes)},
+        left = c.tool.json("jobs", "default", "--limit", 0, c.via_nodes)["jobs"]
+        equal({job["id"]: job["state"] for job in left},
               {job: "ready" for job, value in bodies.items() if value == "good"}, "the remaining jobs")
 
 

@@ -118,6 +118,7 @@ def mistakes(options):
 
 def install_checks_the_flags_of_the_service(options):
     with Cluster(options, "flags", nodes=1, tls=True, start=False) as c:
+        c.tls.install("n1")
         for text, code in [("--bad\nPROXY_OPTIONS=-V", 0), ("-V\nPROXY_OPTIONS=--bad", 1), ('"-V \\\n --bad"', 1)]:
             (c.tls.etc("n1") / "proxy.env").write_text(f"PROXY_OPTIONS={text}\n")
             c.tls.install("n1", code=code)
@@ -159,5 +160,4 @@ def make_mistakes(c):
 
 
 if __name__ == "__main__":
-    testing.main([install_checks_the_flags_of_the_service,
-              life, a_directory, mistakes])
+    testing.main([life, a_directory, install_checks_the_flags_of_the_service, mistakes])
