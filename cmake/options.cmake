@@ -59,7 +59,7 @@ if(CB_SANITIZE)
 endif()
 if(CB_SANITIZE MATCHES thread)
   # For every test, and the daemons that it starts: Debian's libgrpc is not instrumented.
-  set(CB_TEST_ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
+  set(CB_TEST_ENVIRONMENT "TSAN_OPTIONS=suppressions='${CMAKE_SOURCE_DIR}/tests/tsan.supp'")
 endif()
 if(CB_COVERAGE)
   add_compile_options(--coverage)

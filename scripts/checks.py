@@ -22,6 +22,7 @@ class Check:
     name: str  # GROUP/NAME
     command: list[str]
     preset: str | None = None  # that it needs built
+    reports: str | None = None  # a pattern for the JUnit files that it writes
 
     @property
     def group(self) -> str:
@@ -30,10 +31,6 @@ class Check:
 
 def output_of(*command: str) -> str:
     return subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout
-
-
-def fuzzers() -> list[str]:
-    return sorted(source.stem for source in ROOT.glob("tests/fuzz/fuzz_*.c"))
 
 
 @contextlib.contextmanager
@@ -72,7 +69,9 @@ def build(preset: str, log: pathlib.Path) -> bool:
 class Runner:
     def __init__(self) -> None:
         self.built: set[str] = set()
-        signal.signal(signal.SIGTERM, signal.default_int_handler)
+        for number in signal.SIGTERM, signal.SIGHUP:
+            if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
+                signal.signal(number, signal.default_int_handler)
 
     def run(self, check: Check, log: pathlib.Path) -> str:
         """Returns the outcome."""
@@ -82,10 +81,11 @@ class Runner:
             if not build(check.preset, log):
                 return FAILED
             self.built.add(check.preset)
-        if check.command[0] != "ctest":
-            return {0: PASSED, EXIT_SKIPPED: SKIPPED}.get(execute(check.command, log), FAILED)
-        report = log.with_suffix(".xml")  # ctest exits with 0 after a skip
-        if execute([*check.command, "--output-junit", str(report)], log) != 0:
-            return FAILED
-        cases = xml.etree.ElementTree.parse(report).iter("testcase")
+        reports = [log.with_suffix(".xml")] if check.command[0] == "ctest" else []
+        status = execute([*check.command, *(word for path in reports for word in ("--output-junit", str(path)))], log)
+        if status != 0:
+            return SKIPPED if status == EXIT_SKIPPED else FAILED
+        # ctest and scripts/test exit with 0 after a skip.
+        reports += ROOT.glob(check.reports) if check.reports else []
+        cases = (case for path in reports for case in xml.etree.ElementTree.parse(path).iter("testcase"))
         return PASSED if all(summary.outcome(case) == PASSED for case in cases) else SKIPPED

@@ -9,9 +9,9 @@ import os
 import pathlib
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
-from checks import PASSED, ROOT, Check, Runner, fuzzers, locked, output_of
+from checks import PASSED, ROOT, Check, Runner, locked, output_of
 
 SEEDS, FUZZ_SECONDS, CHAOS_SECONDS = 250, 60, 60  # of one step
 BROKEN_SECONDS = 10  # a step that fails sooner would fill the hunt with copies of one finding
@@ -37,7 +37,7 @@ def all_steps() -> Iterator[Step]:
     yield Step(Check("seeds/new", ["scripts/sim", "--count", str(SEEDS)]), SEEDS, "seeds", True)
     yield Step(Check("chaos/mixed", ["scripts/chaos", "run", "mixed", "--seconds", str(CHAOS_SECONDS)]),
                CHAOS_SECONDS, "s", True)
-    for name in fuzzers():
+    for name in sorted(source.stem for source in ROOT.glob("tests/fuzz/fuzz_*.c")):
         command = ["scripts/fuzz_one", f"build/fuzz/fuzz/{name}", str(FUZZ_SECONDS), "build/hunt/fuzz"]
         yield Step(Check(f"fuzz/{name}", command, "fuzz"), FUZZ_SECONDS, "s", True)
     for rig in "sim", "chaos":
@@ -55,8 +55,9 @@ def current_source() -> str:
 
 
 class Hunt:
-    def __init__(self, folder: pathlib.Path, source: str, steps: list[Step]) -> None:
-        self.folder, self.source, self.steps = folder, source, steps
+    def __init__(self, folder: pathlib.Path, read_source: Callable[[], str], steps: list[Step]) -> None:
+        self.folder, self.read_source, self.steps = folder, read_source, steps
+        self.source = read_source()
         self.ledger, self.findings = folder / "results.jsonl", folder / "findings"
         self.findings.mkdir(parents=True, exist_ok=True)
         self.ledger.touch()
@@ -80,6 +81,8 @@ class Hunt:
         check = step.check
         log, began = self.folder / f"logs/{check.name}.log", time.monotonic()
         result = Result(check.name, self.source, self.runner.run(check, log), time.monotonic() - began)
+        if self.read_source() != self.source:
+            sys.exit(f"hunt: the source changed during {check.name}, so its result does not count")
         self.seconds[check.group] += result.seconds
         with self.ledger.open("a") as ledger:
             print(json.dumps(dataclasses.asdict(result)), file=ledger)
@@ -91,13 +94,15 @@ class Hunt:
 
     def run_next(self, kinds: list[str]) -> bool:
         """Returns false if no step is due. Hunts that run at once take different kinds, or different fuzzers."""
-        for step in self.due(kinds):
+        steps = self.due(kinds)
+        for step in steps:
             lock = step.check.name if step.check.group == "fuzz" else step.check.group
             with locked(self.folder / f"locks/{lock}", waits=False) as has_lock:
-                if has_lock:
+                if has_lock and step in self.due(kinds):
                     self.run_one(step)
                     return True
-        return False
+        time.sleep(1 if steps else 0)  # until another hunt has finished its step
+        return bool(steps)
 
     def report(self) -> bool:
         """Returns true if no finding is open."""
@@ -110,7 +115,7 @@ class Hunt:
                       f"{step.amount * ever[name]} with any source")
         for kind in dict.fromkeys(step.check.group for step in self.steps if not step.repeats):
             found = [here[step.check.name] > 0 for step in self.steps if step.check.group == kind]
-            print(f"{kind:28} {sum(found):7} of {len(found)} found")
+            print(f"{kind:28} {sum(found):7} found, {found.count(False)} to go")
         findings = sorted(self.findings.iterdir())
         print(f"{len(findings)} open findings", *map(os.path.relpath, findings), sep="\n")
         return not findings
@@ -132,4 +137,4 @@ def main(arguments: list[str], hunt: Hunt) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:], Hunt(ROOT / "build/hunt", current_source(), list(all_steps()))))
+    sys.exit(main(sys.argv[1:], Hunt(ROOT / "build/hunt", current_source, list(all_steps()))))

@@ -11,13 +11,14 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 
-from checks import FAILED, NOT_RUN, OUTCOMES, PASSED, ROOT, SKIPPED, Check, Runner, fuzzers, locked, output_of
+from checks import FAILED, NOT_RUN, OUTCOMES, PASSED, ROOT, SKIPPED, Check, Runner, locked, output_of
 
 
 @dataclasses.dataclass(frozen=True)
 class Result:
     outcome: str = NOT_RUN
     seconds: int = 0
+    failures: int = 0  # at this commit
 
 
 def ctest(preset: str, *selection: str) -> list[str]:
@@ -25,7 +26,8 @@ def ctest(preset: str, *selection: str) -> list[str]:
 
 
 def all_checks() -> Iterator[Check]:
-    yield Check("ci/all", ["scripts/test", "--ci"])
+    yield Check("tools/kubernetes", ["scripts/kubernetes-tools", "--guest"])
+    yield Check("ci/all", ["scripts/test", "--ci"], reports="build/results/*.junit.xml")
     yield Check("tsan/all", ctest("tsan", "-j2", "--timeout", "300", "-L", "^(unit|model|short)$"), "tsan")
     # Without -FA, the list would have the fixtures of other labels too.
     listing = output_of(*ctest("release", "-C", "long", "--show-only=json-v1", "-L", "^long$", "-FA", ".*"))
@@ -34,8 +36,8 @@ def all_checks() -> Iterator[Check]:
     yield Check("build/image", ["tests/package/image.sh", "build/image"])
     yield Check("build/source", ["tests/package/source.sh", "build/source"])
     yield Check("build/source-as-ubuntu", ["tests/package/source.sh", "build/source", "--as-ubuntu"])
-    for name in fuzzers():
-        yield Check(f"corpus/{name}", ["scripts/fuzz_one", f"build/fuzz/fuzz/{name}", "0", "build/corpus"], "fuzz")
+    for name in sorted(folder.name for folder in ROOT.glob("tests/fuzz/corpus/*")):
+        yield Check(f"corpus/{name}", ["scripts/fuzz_one", f"build/fuzz/fuzz/fuzz_{name}", "0", "build/corpus"], "fuzz")
 
 
 def frozen_commit() -> str | None:
@@ -74,8 +76,11 @@ class Release:
 
     def run_one(self, check: Check) -> None:
         print(f"{time.strftime('%H:%M')} {check.name}", flush=True)
-        began = time.monotonic()
-        result = Result(self.runner.run(check, self.file(check, "log")), round(time.monotonic() - began))
+        began, earlier = time.monotonic(), self.result(check)
+        if earlier.outcome == FAILED and self.file(check, "log").exists():  # the only trace of a flaky test
+            self.file(check, "log").replace(self.file(check, f"failure-{earlier.failures}.log"))
+        outcome = self.runner.run(check, self.file(check, "log"))
+        result = Result(outcome, round(time.monotonic() - began), earlier.failures + (outcome == FAILED))
         if self.read_commit() != self.commit:
             sys.exit(f"release: the source changed during {check.name}, so its result does not count")
         self.file(check, "new").write_text(json.dumps(dataclasses.asdict(result)))
@@ -90,8 +95,9 @@ class Release:
         for check in checks:
             result = self.result(check)
             groups[check.group].append(result)
-            if shows_all or result.outcome in (FAILED, SKIPPED):
-                print(f"{check.name:50} {result.outcome:8} {result.seconds:6} s")
+            if shows_all or result.outcome == SKIPPED or result.failures > 0:
+                print(f"{check.name:50} {result.outcome:8} {result.seconds:6} s",
+                      f" failures at this commit: {result.failures}" * (result.failures > 0))
         print(f"\n{'checks':14}", *(f"{title:>8}" for title in (*OUTCOMES, "minutes")))
         for name, results in groups.items():
             counts = collections.Counter(result.outcome for result in results)

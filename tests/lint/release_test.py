@@ -31,7 +31,7 @@ class Hunt(Scripted):
         """Returns the exit status and the names of the steps that ran. Only those of the kind seeds repeat."""
         (self.dir / "ran").write_text("")
         steps = [hunt.Step(check, repeats=check.group == "seeds") for check in self.known]
-        status = hunt.main(list(arguments), hunt.Hunt(self.dir / "hunt", (self.dir / "commit").read_text(), steps))
+        status = hunt.main(list(arguments), hunt.Hunt(self.dir / "hunt", (self.dir / "commit").read_text, steps))
         return status, (self.dir / "ran").read_text().split()
 
     def test_a_mutant_is_tried_once_for_each_source_and_a_finding_stays(self):
@@ -75,6 +75,8 @@ class Release(Scripted):
         self.assertEqual(self.release("--list"), (1, []))
         self.assertEqual(self.release(), (0, ["a/skips"]))
         self.assertRaises(SystemExit, self.release, "c/*")
+        self.assertEqual([self.results().result(check).failures for check in self.known], [1, 0, 0])
+        self.assertTrue(self.results().file(self.known[0], "failure-1.log").exists())
 
     def test_no_result_of_another_source_counts(self):
         self.add("a/passes", "")

@@ -72,7 +72,9 @@ def try_once(tree, words, seed):
     runs = json.loads(result.read_text()) if result.exists() else [None]
     if runs[0] is None:
         failed = re.search(r"FAILED .*", done.stdout)
-        return failed[0] if failed else done.stdout[-300:]
+        if not failed:
+            raise sim.Broken(f"The rig failed without a result: {done.stdout[-300:]}")
+        return failed[0]
     wrong = ", ".join(f"{name} x {n}" for name, n in runs[0]["violations"].items())
     return wrong or runs[0]["problems"][0]
 

@@ -7,7 +7,7 @@ foreach(name unary stream shutdown death health slow tls threads pump cork)
   cb_test(test_rpc_${name} SOURCES test_rpc_${name}.c LINK cb_rpc_fixture cb_rpc PRIVATE cb_grpc)
   # The library has its own threads without instrumentation; every suppression has its reason.
   set_tests_properties(test_rpc_${name} PROPERTIES
-    ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
+    ENVIRONMENT "${CB_TEST_ENVIRONMENT}")
 endforeach()
 
 cb_test(test_rpc_intake SOURCES test_rpc_intake.c LINK cb_rpc PRIVATE PkgConfig::UV)
@@ -16,7 +16,7 @@ cb_test(test_rpc_intake SOURCES test_rpc_intake.c LINK cb_rpc PRIVATE PkgConfig:
 foreach(name unary stream shutdown threads)
   add_test(NAME test_rpc_${name}_tls COMMAND test_rpc_${name})
   set_tests_properties(test_rpc_${name}_tls PROPERTIES LABELS unit TIMEOUT 120
-    ENVIRONMENT "WITH_TLS=1;TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
+    ENVIRONMENT "WITH_TLS=1;${CB_TEST_ENVIRONMENT}")
 endforeach()
 
 # Against a foreign implementation of gRPC: Debian's Python, not whichever comes first in PATH.
@@ -25,4 +25,4 @@ set_target_properties(rpc_health_server PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CM
 add_test(NAME test_rpc_python COMMAND ${CB_PYTHON}
   ${CMAKE_CURRENT_SOURCE_DIR}/test_rpc_python.py $<TARGET_FILE:rpc_health_server>)
 set_tests_properties(test_rpc_python PROPERTIES LABELS unit TIMEOUT 60 SKIP_RETURN_CODE 77
-  ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
+  ENVIRONMENT "${CB_TEST_ENVIRONMENT}")
