@@ -268,10 +268,17 @@ final class FailedJobs implements FailedJobProviderInterface, PrunableFailedJobP
             return false;
         }
         $now = $client->stats('job', $job['id']) ?? $job;
-        $isSame = $now['kicks'] === $job['kicks'] && (int) $now['reserves'] === (int) $job['reserves'] + 1;
-        $reply = $client->request($isSame ? "delete {$job['id']}" : "release {$job['id']} {$now['pri']} 0");
+        $since = fn (string $counter): int => (int) $now[$counter] - (int) $job[$counter];
+        if ($since('kicks') === 0 && $since('reserves') === 1) {
+            return $client->request("delete {$job['id']}")->expect('DELETED', 'NOT_FOUND')->word === 'DELETED';
+        }
+        // The job gets its state back. A release would count as a failed attempt.
+        $client->request("bury {$job['id']} {$now['pri']}")->expect('BURIED', 'NOT_FOUND');
+        if ($since('buries') < max($since('kicks'), 1)) {
+            self::kick((int) $job['id'], $client);
+        }
 
-        return $reply->expect('DELETED', 'RELEASED', 'NOT_FOUND')->word === 'DELETED';
+        return false;
     }
 
     /** Returns a query of a database provider's table. Its method is protected in older versions of Laravel. */

@@ -169,7 +169,7 @@ def an_overtaken_retry_keeps_the_row(options):
         equal((commands[-1], len(app.rows())), ("delete-if", 1), "the last command and the rows, after a kick overtook")
 
 
-def forget_beside_a_kick(app, address, job):
+def forget_beside_a_kick(app, address, job, fails_again):
     """Runs `queue:forget` through a relay that kicks the job right after the command has seen it buried."""
     with socket.create_server(("127.0.0.1", 0)) as server, Client(address) as upstream:
         server.settimeout(PATIENCE_S)
@@ -181,9 +181,12 @@ def forget_beside_a_kick(app, address, job):
                 reply = upstream.raw_reply()
                 if b"state: buried" in reply:
                     upstream.kick_job(job)
+                    if fails_again:
+                        upstream.bury(upstream.reserve_job(job)[0])
                 peer.sendall(reply)
         app.wait("forget")
-        equal(upstream.stats_job(job)["state"], "ready", "the kicked job")
+        stats = upstream.stats_job(job)
+        equal((stats["state"], stats["releases"]), ("buried" if fails_again else "ready", 0), "the kicked job")
     app.connect(address)
 
 
@@ -194,11 +197,12 @@ def forget_spares_a_kicked_job(options):
         for address in app.c.proxies["p1"], shop, plain:
             app.connect(address)
             forgotten, kicked = app.fail("forgotten", "kicked")
-            forget_beside_a_kick(app, address, kicked)
+            forget_beside_a_kick(app, address, kicked, fails_again=False)
             app.artisan("queue:forget", app.rows()[0])
             with Client(address) as client:
                 client.ask(f"stats-job {forgotten}", "NOT_FOUND")
                 client.delete(kicked)
+        forget_beside_a_kick(app, plain, app.fail("again")[0], fails_again=True)
 
 
 def pruning_reads_old_rows_in_chunks(options):
