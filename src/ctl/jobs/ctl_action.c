@@ -2,12 +2,12 @@
 
 #include <inttypes.h>
 
-#include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
+#include "ctl/client/ctl_policies.h"
 
 _Static_assert(CTL_BATCH_MAX <= CB_OPERATIONS_MAX, "a batch is one call");
 _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
@@ -18,9 +18,9 @@ _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
 struct entry {
     uint64_t id, place;
     uint32_t kicks;
-    uint32_t body_hash; /* that it must still have; 0: any */
-    uint32_t tube;      /* the offset of its name in `tubes` */
-    uint32_t state;     /* that it must still have; 0: any that the operation can change */
+    uint32_t tube;   /* the offset of its name in `tubes` */
+    uint32_t state;  /* that it must still have; 0: any that the operation can change */
+    bool is_outside; /* of the namespace, which sees it in its origin */
 };
 
 /* ---- the list ---- */
@@ -64,16 +64,11 @@ static uint32_t add_tube(struct ctl_action *a, struct cb_span name)
     return (uint32_t)at;
 }
 
-static uint32_t hash_of(const struct wire_job_row *job)
-{
-    return (uint32_t)cb_hash(job->body.ptr, job->body.len) | 1;
-}
-
 static void add(struct ctl_action *a,
                 const struct wire_job_row *job,
-                struct cb_span tube,
+                const char *tube,
                 bool keeps_state,
-                bool keeps_body)
+                bool is_outside)
 {
     /* A waiting worker gets the first job of a group that becomes ready, and also the next one when
      * the first is deleted. So a group is deleted from its end. */
@@ -81,9 +76,9 @@ static void add(struct ctl_action *a,
     const struct entry e = {.id = job->id,
                             .place = is_reversed ? UINT64_MAX - job->place : job->place,
                             .kicks = (uint32_t)job->kicks,
-                            .body_hash = keeps_body ? hash_of(job) : 0,
-                            .tube = add_tube(a, tube),
-                            .state = keeps_state ? (uint32_t)job->state : 0};
+                            .tube = add_tube(a, job->tube.len > 0 ? job->tube : cb_span_str(tube)),
+                            .state = keeps_state ? (uint32_t)job->state : 0,
+                            .is_outside = is_outside};
     cb_buf_append(&a->jobs, &e, sizeof(e));
     a->count++;
     a->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == CB_STATE_READY;
@@ -108,9 +103,9 @@ static void choose(void *data, const struct wire_job_row *job)
         return;
     }
     if (can_change(a->op, job)) {
-        struct cb_span tube = job->tube.len > 0 ? job->tube : cb_span_str(s->tube);
-        add(a, job, tube, s->state != 0 || s->condition != CB_CONDITION_NONE,
-            !has_left && ctl_policies_source(&a->policies, tube, CB_POLICY_ON_DUPLICATE) != NULL);
+        bool keeps_state = s->state != 0 || s->condition != CB_CONDITION_NONE ||
+                           (a->deletes_by_bodies && job->state == CB_STATE_BURIED);
+        add(a, job, s->tube, keeps_state, has_left);
     } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
         bool is_outside = l->is_in_namespace && job->cause != CB_CAUSE_EXCEPTION;
@@ -139,13 +134,41 @@ static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_
             "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
         return false;
     }
-    if (a->op == CB_OP_JOB_DELETE) {
-        return !ctl_filter_needs_bodies(&s->filter) || ctl_policies_read(q->leader, &a->policies);
+    a->deletes_by_bodies = a->op == CB_OP_JOB_DELETE && ctl_filter_needs_bodies(&s->filter);
+    return a->op == CB_OP_JOB_DELETE ||
+           (a->op == CB_OP_REDRIVE
+                ? ctl_admin_check_release(q->leader, q->targets, a->op, "redriving jobs")
+                : ctl_admin_check_level(q->leader, q->targets, cb_op_specs[a->op].level,
+                                        "burying or kicking a selection"));
+}
+
+static const struct entry *first_entry(const struct ctl_action *a)
+{
+    return (const void *)cb_buf_span(&a->jobs).ptr;
+}
+
+/* Under on-duplicate=update a put can replace the body of a waiting job at any moment, and no delete
+ * can check a body. A buried job keeps its body until a kick, which only the nodes check. Fails if one
+ * of the next `n` jobs waits in such a tube, and sets `*needs_nodes` if one is buried there. */
+static bool
+check_updates(const struct ctl_action *a, struct ctl_queue *q, size_t n, bool *needs_nodes)
+{
+    struct ctl_policies all = {0};
+    bool ok = !a->deletes_by_bodies || ctl_policies_read(q->leader, &all);
+    for (size_t i = 0; ok && i < n; i++) {
+        const struct entry *e = first_entry(a) + i;
+        if (!e->is_outside && ctl_policies_updates(&all, cb_span_str(tube_of(a, e)))) {
+            *needs_nodes = true;
+            ok = e->state == CB_STATE_BURIED;
+        }
     }
-    return a->op == CB_OP_REDRIVE
-               ? ctl_admin_check_release(q->leader, q->targets, a->op, "redriving jobs")
-               : ctl_admin_check_level(q->leader, q->targets, cb_op_specs[a->op].level,
-                                       "burying or kicking a selection");
+    if (!ok && *needs_nodes) {
+        cb_buf_append_str(q->error,
+                          "under on-duplicate=update, a waiting job can get a new body just before "
+                          "it is deleted; 'coolbeans bury' this selection first, then clear it");
+    }
+    ctl_policies_fini(&all);
+    return ok;
 }
 
 bool ctl_action_list(struct ctl_action *a,
@@ -175,12 +198,7 @@ bool ctl_action_list(struct ctl_action *a,
     if (a->from == 0) {
         cb_sort(a->jobs.base, a->count, sizeof(struct entry), by_tube);
     }
-    return ok;
-}
-
-static const struct entry *first_entry(const struct ctl_action *a)
-{
-    return (const void *)cb_buf_span(&a->jobs).ptr;
+    return ok && (a->from != 0 || check_updates(a, q, a->count, &(bool){false}));
 }
 
 uint64_t ctl_action_next(const struct ctl_action *a)
@@ -192,7 +210,6 @@ void ctl_action_fini(struct ctl_action *a)
 {
     cb_buf_fini(&a->jobs);
     cb_buf_fini(&a->tubes);
-    ctl_policies_fini(&a->policies);
 }
 
 /* ---- deleting through a proxy ---- */
@@ -336,51 +353,18 @@ apply_by_nodes(struct ctl_action *a, struct ctl_queue *q, const struct entry *jo
     return ok && !is_full;
 }
 
-/* Returns the job's state if it still has the listed body, and otherwise 0. */
-static uint32_t state_if_same(struct ctl_queue *q, const struct entry *e, bool *ok)
-{
-    struct ctl_job now;
-    if (q->access->read(q, e->id, true, &now)) {
-        return hash_of(&now.row) == e->body_hash ? (uint32_t)now.row.state : 0;
-    }
-    *ok = q->is_missing;
-    cb_buf_consume(q->error, *ok ? cb_buf_len(q->error) : 0);
-    return 0;
-}
-
-/* Under on-duplicate=update a put can replace the body of a waiting job, but not that of a buried
- * one. So the job is buried for the last check, and kicked if a put was faster. */
-static bool delete_unless_updated(struct ctl_action *a, struct ctl_queue *q, struct entry e)
-{
-    struct ctl_action hold = {.op = CB_OP_JOB_BURY, .tubes = a->tubes};
-    bool ok = true;
-    uint32_t state = state_if_same(q, &e, &ok);
-    e.state = e.state != 0 ? e.state : state;
-    ok = ok && (state == 0 || apply_by_nodes(&hold, q, &e, 1));
-    if (!ok || hold.done == 0) {
-        return ok;
-    }
-    hold.op = CB_OP_JOB_KICK;
-    e.state = CB_STATE_BURIED;
-    bool is_same = state_if_same(q, &e, &ok) != 0;
-    return ok && apply_by_nodes(is_same ? a : &hold, q, &e, 1);
-}
-
 bool ctl_action_apply(struct ctl_action *a, struct ctl_queue *q, uint64_t most)
 {
     const struct entry *jobs = first_entry(a);
     size_t n = 0;
     most = cb_min(cb_min(most, CTL_BATCH_MAX), cb_buf_len(&a->jobs) / sizeof(*jobs));
-    bool ok = true, checks_bodies = most > 0 && jobs->body_hash != 0;
-    while (ok && n < most && jobs[n].tube == jobs->tube &&
-           (jobs[n].body_hash != 0) == checks_bodies) {
-        ok = !checks_bodies || delete_unless_updated(a, q, jobs[n]);
+    while (n < most && jobs[n].tube == jobs->tube) {
         n++;
     }
-    if (n > 0 && !checks_bodies) {
-        bool uses_proxy = a->op == CB_OP_JOB_DELETE && !q->targets->uses_nodes;
-        ok = (uses_proxy ? delete_by_proxy : apply_by_nodes)(a, q, jobs, n);
-    }
+    bool needs_nodes = false;
+    bool ok = check_updates(a, q, n, &needs_nodes); /* the policies can change during a prompt */
+    needs_nodes |= a->op != CB_OP_JOB_DELETE || q->targets->uses_nodes;
+    ok = ok && (n == 0 || (needs_nodes ? apply_by_nodes : delete_by_proxy)(a, q, jobs, n));
     cb_buf_consume(&a->jobs, ok ? n * sizeof(*jobs) : 0);
     return ok;
 }
@@ -391,7 +375,7 @@ bool ctl_action_on_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job 
 {
     struct ctl_action a = {.op = op};
     if (can_change(op, &job->row)) {
-        add(&a, &job->row, cb_span_str(job->tube), true, false);
+        add(&a, &job->row, job->tube, true, false);
     }
     bool ok =
         (a.count == 0 || prepare(&a, q, &(struct ctl_selection){0})) && ctl_action_apply(&a, q, 1);

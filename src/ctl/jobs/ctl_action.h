@@ -9,7 +9,6 @@
 #ifndef CB_CTL_JOBS_CTL_ACTION_H
 #define CB_CTL_JOBS_CTL_ACTION_H
 
-#include "ctl/client/ctl_policies.h"
 #include "ctl/jobs/ctl_queue.h"
 
 /* Other clients' commands wait behind no more than these. */
@@ -26,9 +25,9 @@ struct ctl_action {
     uint64_t dead_letters, retrying; /* of the listed jobs */
     /* Failed jobs that cannot be redriven: only Symfony can, or a namespace hides their origin. */
     uint64_t of_symfony, from_outside;
-    uint64_t from;                /* where an unfinished listing continues; otherwise 0 */
-    uint64_t below_id;            /* all jobs have a lower id */
-    struct ctl_policies policies; /* only for a delete that selects by bodies */
+    uint64_t from;     /* where an unfinished listing continues; otherwise 0 */
+    uint64_t below_id; /* all jobs have a lower id */
+    bool deletes_by_bodies;
     struct cb_buf jobs, tubes;
 };
 

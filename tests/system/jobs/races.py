@@ -49,18 +49,32 @@ def clear_deletes_only_what_it_counted(options):
 
 
 def clear_keeps_a_job_that_got_another_body(options):
+    """The body changes during the prompt: once after a new policy, and once after a kick."""
+    def cleared_after(change, via):
+        keyboard, terminal = pty.openpty()
+        with c.tool.running("clear", "default", "--where", "v=bad", via, stdin=terminal) as clear:
+            check(any("This deletes " in line for line in clear.stderr), "clear did not print the count")
+            change()
+            equal(client.put(b'{"id":0,"v":"good"}'), updated, "the id of the updated job")
+            client.bury(client.reserve_job(updated)[0])
+            os.write(keyboard, b"y\n")
+            status = clear.wait()
+        equal(client.peek(updated)[1], b'{"id":0,"v":"good"}', "the body")
+        return status
+
+    def set_policy(*keys):
+        c.tool("policy", "set", "default", *keys, c.via_nodes)
+
     with Cluster(options, "update", nodes=1) as c, c.client() as client:
-        until("the policy", 30, lambda: c.tool("policy", "set", "default", "unique=json:id", "on-duplicate=update",
-                                               c.via_nodes, code=None).returncode == 0)
+        until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
         for via in c.via_nodes, c.via_proxy:
-            updated, *_ = [client.put(b'{"id":%d,"v":"bad"}' % n) for n in range(3)]
-            keyboard, terminal = pty.openpty()
-            with c.tool.running("clear", "default", "--where", "v=bad", "--json", via, stdin=terminal) as clear:
-                check(any("This deletes 3 " in line for line in clear.stderr), "clear did not print the count")
-                equal(client.put(b'{"id":0,"v":"good"}'), updated, "the id of the updated job")
-                os.write(keyboard, b"y\n")
-                equal(json.loads(clear.stdout.read()), {"deleted": 2}, "its output")
-            equal(client.peek(updated)[1], b'{"id":0,"v":"good"}', "the body")
+            set_policy("unique=json:id", "on-duplicate=none")
+            updated = client.put(b'{"id":0,"v":"bad"}')
+            equal(cleared_after(lambda: set_policy("on-duplicate=update"), via), 1, "the exit status")
+            client.delete(updated)
+            client.bury(client.reserve_job(updated := client.put(b'{"id":0,"v":"bad"}'))[0])
+            equal(cleared_after(lambda: client.kick_job(updated), via), 0, "the exit status")
+            client.delete(updated)
 
 
 def clear_keeps_a_job_that_is_updated_meanwhile(options):
@@ -74,21 +88,24 @@ def clear_keeps_a_job_that_is_updated_meanwhile(options):
             bodies[job] = value
             key, last = (key, job) if last in (None, job) else (key + 1, None)
 
+    def clear_bad_jobs(via, code):
+        c.tool("bury", "default", "--where", "v=bad", via)
+        c.tool("clear", "default", "--where", "v=bad", "--yes", via, code=code)
+
     with Cluster(options, "updating", nodes=1) as c, c.client() as client:
         until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
         c.tool("policy", "set", "default", "unique=json:id", "on-duplicate=update", c.via_nodes)
         with ThreadPoolExecutor() as pool:
             producer = pool.submit(alternate, client)
             try:
-                for via in [c.via_nodes, c.via_proxy] * 30:
-                    c.tool("clear", "default", "--where", "v=bad", "--yes", via)
+                for via in [c.via_nodes, c.via_proxy] * 20:
+                    clear_bad_jobs(via, code=(0, 1))
             finally:
                 stop.set()
             producer.result()
-        c.tool("clear", "default", "--where", "v=bad", "--yes", c.via_nodes)
+        clear_bad_jobs(c.via_nodes, code=0)
         left = c.tool.json("jobs", "default", "--limit", 0, c.via_nodes)["jobs"]
-        equal({job["id"]: job["state"] for job in left},
-              {job: "ready" for job, value in bodies.items() if value == "good"}, "the remaining jobs")
+        equal({job["id"] for job in left}, {job for job, value in bodies.items() if value == "good"}, "the jobs left")
 
 
 def a_resent_batch_is_counted(options):
