@@ -147,9 +147,9 @@ static const struct entry *first_entry(const struct ctl_action *a)
     return (const void *)cb_buf_span(&a->jobs).ptr;
 }
 
-/* Under on-duplicate=update a put can replace the body of a waiting job at any moment, and no delete
- * can check a body. A buried job keeps its body until a kick, which only the nodes check. Fails if one
- * of the next `n` jobs waits in such a tube, and sets `*needs_nodes` if one is buried there. */
+/* Under on-duplicate=update a put can replace the body of a waiting job at any moment, and no
+ * delete can check a body. A buried job keeps its body until a kick, which only the nodes check.
+ * Fails if one of the next `n` jobs waits in such a tube. Sets `*needs_nodes` if one is buried. */
 static bool
 check_updates(const struct ctl_action *a, struct ctl_queue *q, size_t n, bool *needs_nodes)
 {
@@ -313,7 +313,7 @@ static enum ctl_move_result
 find_effect(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *was, bool is_resent)
 {
     struct ctl_job now;
-    if (!q->access->read(q, was->id, false, &now)) {
+    if (!ctl_access_by_nodes.read(q, was->id, false, &now)) { /* a redrive has no proxy */
         if (!q->is_missing || !(op == CB_OP_JOB_DELETE || is_resent)) {
             return CTL_MOVE_FAILED;
         }
@@ -334,7 +334,10 @@ apply_by_nodes(struct ctl_action *a, struct ctl_queue *q, const struct entry *jo
         commands[i] = command_for(a, &jobs[i]);
     }
     bool ok = ctl_admin_apply(q->leader, commands, (uint32_t)n, replies);
-    bool is_full = false, is_resent = ctl_leader_has_resent(q->leader);
+    bool is_full = false;
+    /* An older leader cannot read a job by its id. */
+    bool is_resent = ok && ctl_leader_has_resent(q->leader) &&
+                     ctl_leader_level(q->leader) >= cb_op_specs[CB_OP_JOB_KICK].level;
     for (size_t i = 0; ok && i < n; i++) {
         struct wire_job_row was = {.id = jobs[i].id, .kicks = jobs[i].kicks, .buries = UINT64_MAX};
         enum ctl_move_result result = replies[i].code == CB_REPLY_DONE ? CTL_MOVE_DONE

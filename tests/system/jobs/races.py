@@ -109,6 +109,11 @@ def clear_keeps_a_job_that_is_updated_meanwhile(options):
 
 
 def a_resent_batch_is_counted(options):
+    resend(options, "kick", "kicked")
+    resend(options, "redrive", "redriven")
+
+
+def resend(options, command, key):
     with make_slowable(Cluster(options, "resent", start=False)) as c:
         c.start_all()
         with c.client() as client:
@@ -118,14 +123,14 @@ def a_resent_batch_is_counted(options):
         leader = c.leader()
         for name in c.names:
             slow(c, name, added_s=2)
-        words = "kick", "default", "--grep", "buried", "--json", "--timeout=30s", c.via_nodes
+        words = command, "default", "--grep", "buried", "--json", "--timeout=30s", c.via_nodes
         with c.tool.running(*words) as kick:
             c.wait_for_line(leader, "count=5")
             time.sleep(0.5)  # the followers get the entry at once, but acknowledge it only after their sync
             c.kill(leader)
             for name in c.names:
                 slow(c, name)
-            equal(json.loads(kick.stdout.read()), {"kicked": 5}, "its output")
+            equal(json.loads(kick.stdout.read()), {key: 5}, "its output")
 
 
 def the_dashboard_counts_in_steps(options):
