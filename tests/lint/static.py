@@ -47,8 +47,7 @@ def command_for(root, name, build, headers):
                 "--header-filter=" + "|".join(headers), "--extra-arg=-w", f"--extra-arg=-I{root}/src",
                 f"--extra-arg=-I{root}/tests", "--extra-arg=-Wno-ignored-optimization-argument", name]
     if name.endswith(".py"):
-        types = f' && {MYPY} "$0"' if name.startswith("scripts/") else ""
-        return ["sh", "-c", f'/usr/bin/python3 -m flake8 --max-line-length=120 "$0"{types}', name]
+        return [*MYPY.split(), name] if name.startswith("scripts/") else None
     if name.endswith(".php") and name.startswith("deploy/") and HAS_PHPCS:
         return ["phpcs", "-s", f"--standard={ROOT}/tests/lint/phpcs.xml", name]
     if name.endswith(".php"):
@@ -56,6 +55,15 @@ def command_for(root, name, build, headers):
     if name.endswith(".sh") or (root / name).read_bytes().startswith((b"#!/bin/sh", b"#!/bin/bash")):
         return ["shellcheck", "--external-sources", "--source-path=SCRIPTDIR", name]
     return None
+
+
+def flake8(root, names):
+    """Returns its findings. One run checks all files, because its start takes longer than a file."""
+    if not names:
+        return []
+    done = subprocess.run(["/usr/bin/python3", "-m", "flake8", "--max-line-length=120", *names], cwd=root,
+                          capture_output=True, text=True, check=False)
+    return (done.stdout or done.stderr or "flake8: failed").splitlines(keepends=True) if done.returncode else []
 
 
 def check(root, names, build):
@@ -68,7 +76,11 @@ def check(root, names, build):
         return (done.stdout or done.stderr or "failed") if done and done.returncode else ""
 
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        return {name: text for name, text in zip(names, pool.map(run, names)) if text}
+        found = {name: text for name, text in zip(names, pool.map(run, names)) if text}
+    for line in flake8(root, [name for name in names if name.endswith(".py")]):
+        name = line.partition(":")[0]
+        found[name] = found.get(name, "") + line
+    return found
 
 
 def self_test():

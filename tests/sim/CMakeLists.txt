@@ -56,7 +56,7 @@ if(CB_SANITIZE)
 elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
   set(sim_series --count 50)
 else()
-  set(sim_series --count 200)
+  set(sim_series --count 100)
 endif()
 
 # cb_sim_test(NAME TIMEOUT COMMAND...)

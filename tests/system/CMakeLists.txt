@@ -28,11 +28,12 @@ function(cb_system_test name label)
     FIXTURES_REQUIRED "${A_RELEASES}")
 endfunction()
 
-# cb_split_test(NAME LABEL FUNCTION RELEASES COMMIT...) runs NAME.py without that function, which needs earlier
-# releases and so becomes the long test FOLDER_NAME_old.
-function(cb_split_test name label function)
-  cb_system_test(${name} ${label} ARGS --without=${function})
-  cb_system_test(${name}_old long SCRIPT ${name}.py ${ARGN} ARGS ${function})
+# cb_split_test(NAME LABEL FUNCTIONS RELEASES COMMIT...) runs NAME.py without those functions, which need earlier
+# releases and so become the long test FOLDER_NAME_old.
+function(cb_split_test name label functions)
+  list(TRANSFORM functions PREPEND --without= OUTPUT_VARIABLE without)
+  cb_system_test(${name} ${label} ARGS ${without})
+  cb_system_test(${name}_old long SCRIPT ${name}.py ${ARGN} ARGS ${functions})
 endfunction()
 
 foreach(commit IN LISTS older_releases last_release)

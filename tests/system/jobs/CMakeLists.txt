@@ -1,7 +1,7 @@
 cb_system_test(races short)
 cb_system_test(commands short)
 cb_split_test(failures e2e old_leader RELEASES 2f245bae)
-cb_split_test(groups e2e an_old_leader_ignores_no_selection RELEASES 2f245bae)
+cb_split_test(groups e2e "an_old_tool_lists_a_blocked_tube;an_old_leader_ignores_no_selection" RELEASES 2f245bae)
 cb_system_test(selections e2e)
 cb_system_test(page e2e)
 cb_system_test(questions e2e)

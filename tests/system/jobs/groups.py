@@ -49,9 +49,6 @@ def blocked(options):
         tool("policy", "set", "t", "group=json:g", "ordered=yes")
         blocker = block_group(client, "t", NASTY)
         equal((tool.json("policy", "show", "t")["waits"], gauges()), ("group", [1, 1, 1]), "no job can run")
-        old = c.tool.using(c.via_nodes)
-        old.bin = releases.programs(options, RELEASE)
-        equal((old.json("tubes")["tubes"][-1]["throttle"], ids(old, "t")), ("policy", ids(tool, "t")), "0.3.0's view")
 
         jobs = {"é" * 9 * n: [client.put(grouped_body("é".encode() * 9 * n)) for _ in range(n + 3)] for n in range(12)}
         equal((tool.json("policy", "show", "t")["waits"], gauges()), ("busy", [13, 1, 0]), "other groups can run")
@@ -182,6 +179,15 @@ def a_hanging_worker(options):
         equal(worker.reserve(0)[0], second, "the group's next job")
 
 
+def an_old_tool_lists_a_blocked_tube(options):
+    with Cluster(options, "old-tool", nodes=1) as c, c.client() as client:
+        tool, old = c.tool.using(c.via_proxy), c.tool.using(c.via_nodes)
+        old.bin = releases.programs(options, RELEASE)
+        tool("policy", "set", "t", "group=json:g", "ordered=yes")
+        block_group(client, "t", NASTY)
+        equal((old.json("tubes")["tubes"][-1]["throttle"], ids(old, "t")), ("policy", ids(tool, "t")), "0.3.0's view")
+
+
 def an_old_leader_ignores_no_selection(options):
     c = Cluster(options, "old", nodes=1)
     c.bins["n1"] = releases.programs(options, RELEASE)
@@ -197,4 +203,4 @@ def an_old_leader_ignores_no_selection(options):
 
 if __name__ == "__main__":
     testing.main([blocked, next_to_run, changing_policies, selecting, a_hanging_worker,
-                  an_old_leader_ignores_no_selection])
+                  an_old_tool_lists_a_blocked_tube, an_old_leader_ignores_no_selection])
