@@ -29,6 +29,8 @@ def all_checks() -> Iterator[Check]:
     yield Check("tools/kubernetes", ["scripts/kubernetes-tools", "--guest"])
     yield Check("ci/all", ["scripts/test", "--ci"], reports="build/results/*.junit.xml")
     yield Check("tsan/all", ctest("tsan", "-j2", "--timeout", "300", "-L", "^(unit|model|short)$"), "tsan")
+    yield Check("clang/simulator", ctest("clang", "-R", "^sim_(determinism|mutants)$"), "clang")
+    yield Check("clang/digest", ["cmp", "build/clang/tests/sim.digest", "build/release/tests/sim.digest"])
     # Without -FA, the list would have the fixtures of other labels too.
     listing = output_of(*ctest("release", "-C", "long", "--show-only=json-v1", "-L", "^long$", "-FA", ".*"))
     for test in json.loads(listing)["tests"]:

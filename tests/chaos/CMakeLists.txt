@@ -42,13 +42,13 @@ foreach(tool fence stored health job_history)
 endforeach()
 
 # The faults matter here, and the load is most of the CPU time, so it is below the default.
-cb_chaos(leader_kills chaos 120 leader-kills --count 5 --rate 1200)
-cb_chaos(planned_restarts chaos 120 planned-restarts --count 4 --rate 1200)
 cb_chaos(power_failures chaos 120 power-failures --count 3 --rate 1200)
 cb_chaos(proxies chaos 120 mixed --faults proxy-kill,proxy-restart,proxy-delay --seconds 6 --rate 1200)
-cb_chaos(client_libraries chaos 120 client-libraries --count 1)
 cb_chaos(mixed chaos 180 mixed --seconds 25 --rate 1200)
 
+cb_chaos(leader_kills long 120 leader-kills --count 5 --rate 1200)
+cb_chaos(planned_restarts long 120 planned-restarts --count 4 --rate 1200)
+cb_chaos(client_libraries long 120 client-libraries --count 1)
 cb_chaos(proxy_fence long 120
   proxy-pauses --faults proxy-cut,proxy-pause,proxy-pause --count 3 --session-timeout 4 --rate 1200)
 cb_chaos(disks long 120 disks --faults disk-full,kill --seconds 15 --rate 1200)

@@ -37,6 +37,8 @@ cb_lint(static ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/static.py ${CMAKE_BINARY
 cb_lint(static_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/static.py --self-test)
 set_tests_properties(lint_static PROPERTIES TIMEOUT 3600)
 
+add_custom_target(pure_libraries)
+
 # cb_lint_pure(LIBRARY [libraries it may call]): by symbols, where nothing else adds any.
 function(cb_lint_pure library)
   if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" OR CB_SANITIZE OR CB_COVERAGE OR CB_FUZZ)
@@ -45,6 +47,7 @@ function(cb_lint_pure library)
   foreach(name IN ITEMS ${library} ${ARGN})
     if(TARGET ${name})
       list(APPEND files $<TARGET_FILE:${name}>)
+      add_dependencies(pure_libraries ${name})
     else()
       list(APPEND files lib${name}.a) # purity.sh says that it is missing
     endif()

@@ -1,7 +1,7 @@
 cb_system_test(backup short)
 cb_system_test(import_large long SCRIPT backup.py ARGS --jobs 100000 from_beanstalkd_and_back)
 cb_system_test(under_load long TIMEOUT 900)
-cb_system_test(once e2e)
+cb_system_test(once long)
 cb_system_test(binlogs short)
 cb_system_test(binlogs_200 long SCRIPT binlogs.py TIMEOUT 1800 ARGS --binlogs 200)
 cb_system_test(through_proxy e2e

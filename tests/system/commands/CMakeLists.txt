@@ -1,5 +1,5 @@
-# The other groups need a new cluster for most commands, and CI has no time for that.
-foreach(group jobs policies schedules)
+# CI has no time for the other groups. Most need a new cluster for each command.
+foreach(group jobs policies)
   cb_system_test(${group} e2e SCRIPT every_command.py ARGS ${group})
 endforeach()
 foreach(group jobs policies schedules data maintenance members setup)

@@ -2,7 +2,7 @@ cb_program(parse_command SOURCES parse_command.c LINK ctl_commands cb_version)
 set_target_properties(parse_command PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 cb_system_test(command_lines e2e)
-cb_system_test(generated short)
+cb_system_test(generated e2e)
 cb_system_test(installed short)
 cb_system_test(reference e2e)
 cb_system_test(developers e2e)

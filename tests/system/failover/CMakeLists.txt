@@ -1,4 +1,3 @@
-cb_system_test(far_behind e2e ARGS fetches_the_state)
 cb_system_test(far_behind_long long SCRIPT far_behind.py)
 cb_system_test(kill_leader_long long SCRIPT kill.py TIMEOUT 3000 ARGS kill_leader --kills 50)
 cb_system_test(kill_all_long long SCRIPT kill.py TIMEOUT 3000 ARGS kill_all --kills 20)

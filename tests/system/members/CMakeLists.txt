@@ -3,6 +3,4 @@ cb_system_test(members e2e ARGS a_lost_directory_is_replaced what_cannot_be_is_r
 cb_system_test(exchange long SCRIPT members.py ARGS all_are_exchanged)
 cb_system_test(first_start short)
 cb_system_test(copies e2e)
-cb_system_test(snapshots e2e ARGS the_first_member_returns_to_before_the_growth an_old_copy_stays_down
-  the_tool_ignores_a_retired_host a_backup_outlives_a_reset a_node_exits_when_its_data_is_deleted)
 cb_system_test(snapshots_long long SCRIPT snapshots.py RELEASES 2f245bae)

@@ -1,6 +1,6 @@
 cb_system_test(smoke short)
 cb_system_test(process short)
-cb_system_test(clients short)
+cb_system_test(clients e2e)
 cb_system_test(examples short)
 cb_system_test(quiet e2e)
 cb_system_test(tubes e2e)

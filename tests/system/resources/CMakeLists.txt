@@ -4,7 +4,7 @@ set_target_properties(slow_disk PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${
 target_link_libraries(slow_disk PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
 
 cb_system_test(stalls e2e)
-cb_system_test(capacity e2e)
+cb_system_test(capacity long)
 cb_system_test(limits short)
 cb_system_test(bodies short ARGS reserved_and_peeked)
 cb_system_test(bodies_kill e2e SCRIPT bodies.py ARGS leader_killed)

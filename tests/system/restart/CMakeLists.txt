@@ -1,6 +1,6 @@
 cb_system_test(restart short)
 cb_system_test(restart_proxy short)
-cb_system_test(state short)
+cb_system_test(state e2e)
 cb_system_test(early_delete e2e)
 cb_system_test(wall_clock e2e)
 cb_system_test(restart_long long SCRIPT restart.py ARGS --long --idle 10000 --restarts 50)
