@@ -77,11 +77,6 @@ static uint64_t hash_error(uint64_t hash, struct cb_span line)
     return hash;
 }
 
-static bool may_lack_error(const struct dashboard_args *a, const struct wire_job_row *job)
-{
-    return ctl_history_may_lack_error(ctl_queue_history(a->overview->queue), job);
-}
-
 struct failure {
     struct ctl_body_type type;
     struct ctl_payload_text stamped;
@@ -97,8 +92,7 @@ read_failure(struct failure *f, const struct dashboard_args *a, const struct wir
     struct cb_span tube = job->tube.len > 0 ? job->tube : cb_span_str(a->tube);
     uint64_t of_type = hash_next(hash_next(0, tube), cb_span_str(f->type.name));
     uint64_t by_error =
-        f->line.len > 0 ? hash_error(of_type, f->line)
-                        : cb_hash_u64(of_type + 2 * (uint64_t)job->cause + may_lack_error(a, job));
+        f->line.len > 0 ? hash_error(of_type, f->line) : cb_hash_u64(of_type + job->cause);
     f->by_error = by_error >> 12 | 1;
     f->by_group = hash_next(hash_next(1, tube), job->group) >> 12 | 1;
 }
@@ -152,6 +146,9 @@ static void add_failure(void *data, const struct wire_job_row *job)
     const struct listing *l = data;
     struct failure f;
     read_failure(&f, l->args, job);
+    /* This estimate can change between two requests, so it is no part of a kind. */
+    bool may_lack_error =
+        ctl_history_may_lack_error(ctl_queue_history(l->args->overview->queue), job);
     struct cb_span line = ctl_text_whole_characters(
         cb_span(f.line.ptr, cb_min(f.line.len, PREVIEW_BYTES)), f.line.len);
     json_array_append_new(
@@ -160,7 +157,7 @@ static void add_failure(void *data, const struct wire_job_row *job)
                   "by_group", (json_int_t)f.by_group, "tube", ctl_json_any_text(job->tube), "type",
                   f.type.name, "error", ctl_json_any_text(line), "cause", ctl_failure_of(job).cause,
                   "group", ctl_json_any_text(job->group), "can_redrive",
-                  ctl_action_can_redrive(job), "may_lack_error", may_lack_error(l->args, job)));
+                  ctl_action_can_redrive(job), "may_lack_error", may_lack_error));
 }
 
 static json_t *list_jobs(struct ctl_queue *q,

@@ -37,13 +37,14 @@ function kindsOf(jobs, key) {
     kind.jobs++;
     kind.varies ||= job.error !== kind.error;
     kind.can_redrive ||= job.can_redrive;
+    kind.may_lack_error ||= job.may_lack_error;
   }
   return [...kinds.values()].sort((a, b) => b.jobs - a.jobs);
 }
 
 function drawKind(row, kind) {
   const tube = kind.tube ?? view.tube;
-  const withoutText = `${CAUSES[kind.cause] ?? "failed"}${kind.may_lack_error ? "; the history is incomplete, so any error text is lost" : ""}`;
+  const withoutText = `${CAUSES[kind.cause] ?? "failed"}${kind.may_lack_error ? "; the history is incomplete, so error texts may be missing" : ""}`;
   const cause = kind.error ? `${errorLine(kind.error)}${kind.varies ? " (and similar)" : ""}` : withoutText;
   const isByGroup = $("kinds-by").value === "by_group";
   const name = isByGroup ? visible(kind.group) || "No group" : shortType(kind) || cause;
