@@ -82,7 +82,13 @@ def failover(c):
     c.start(leader)
 
 
-def check_tubes_survive(proxy, observer, event):
+def wait_for_repeated_tubes(proxy):
+    """A new leader learns of unlogged tubes when their proxy attaches, before any later request of that proxy."""
+    with Client(proxy.address) as client:
+        client.delete(client.put(b"x"))
+
+
+def check_tubes_survive(proxy, observer, event, before_observing=lambda: None):
     """Each observer gets new tubes and its own event, because the first read makes the leader log all tubes."""
     for name, observe in OBSERVERS.items():
         used, watched = f"used.{name}", f"watched.{name}"
@@ -90,6 +96,7 @@ def check_tubes_survive(proxy, observer, event):
             producer.use(used)
             worker.watch_only([watched])
             event()
+            before_observing()
             observe(observer, used)
             observe(observer, watched)
             equal(observer.stats_tube(used)["current-using"], 1, "users")
@@ -114,7 +121,7 @@ def through_another_proxy(options):
 
 def after_a_failover(options):
     with two_proxies(options) as (c, proxy, observer):
-        check_tubes_survive(proxy, observer, lambda: failover(c))
+        check_tubes_survive(proxy, observer, lambda: failover(c), lambda: wait_for_repeated_tubes(proxy))
 
 
 def after_a_handover(options):
