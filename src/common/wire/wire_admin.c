@@ -10,6 +10,7 @@ void wire_operations_encode(const struct wire_operations *m, struct cb_buf *out)
     Coolbeans__V1__Operations p = {
         .base = PROTOBUF_C_MESSAGE_INIT(&coolbeans__v1__operations__descriptor),
         .cluster = m->cluster,
+        .selected_under = m->selected_under,
         .n_requests = m->n,
         .requests = wire_arena_take(&a, m->n * sizeof(void *)),
     };
@@ -39,6 +40,7 @@ enum wire_error wire_operations_decode(struct wire_operations *m, struct cb_span
         }
     }
     m->cluster = p->cluster;
+    m->selected_under = p->selected_under;
     m->commands = commands;
     m->n = (uint32_t)p->n_requests;
     return WIRE_OK;

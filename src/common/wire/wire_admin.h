@@ -16,6 +16,7 @@ struct wire_operations {
     uint64_t cluster;
     const struct cb_command *commands;
     uint32_t n;
+    uint64_t selected_under;
     struct wire_arena *arena; /* decode only */
 };
 

@@ -9,8 +9,19 @@ bool ctl_admin_apply(struct ctl_leader *l,
                      uint32_t n,
                      struct cb_reply *replies)
 {
-    const struct wire_operations m = {
-        .cluster = ctl_leader_cluster(l), .commands = commands, .n = n};
+    return ctl_admin_apply_selected(l, commands, n, 0, replies);
+}
+
+bool ctl_admin_apply_selected(struct ctl_leader *l,
+                              const struct cb_command *commands,
+                              uint32_t n,
+                              uint64_t selected_under,
+                              struct cb_reply *replies)
+{
+    const struct wire_operations m = {.cluster = ctl_leader_cluster(l),
+                                      .commands = commands,
+                                      .n = n,
+                                      .selected_under = selected_under};
     struct cb_buf request = CB_BUF_NULL;
     struct cb_span reply;
     wire_operations_encode(&m, &request);

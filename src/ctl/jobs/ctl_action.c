@@ -104,7 +104,7 @@ static void choose(void *data, const struct wire_job_row *job)
     }
     if (can_change(a->op, job)) {
         bool keeps_state = s->state != 0 || s->condition != CB_CONDITION_NONE ||
-                           (a->deletes_by_bodies && job->state == CB_STATE_BURIED);
+                           (a->selected_under != 0 && job->state == CB_STATE_BURIED);
         add(a, job, s->tube, keeps_state, has_left);
     } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
@@ -126,6 +126,43 @@ static int by_tube(const void *a, const void *b)
     return x->tube != y->tube ? (x->tube > y->tube) - (x->tube < y->tube) : by_place(a, b);
 }
 
+static const struct entry *first_entry(const struct ctl_action *a)
+{
+    return (const void *)cb_buf_span(&a->jobs).ptr;
+}
+
+/* Under on-duplicate=update a put can replace the body of a waiting job at any moment, and no
+ * delete can check a body. A buried job keeps its body until a kick, which only the nodes check.
+ * Fails if the policies have changed, or if one of the next `n` jobs waits in such a tube. */
+static bool check_updates(struct ctl_action *a, struct ctl_queue *q, size_t n)
+{
+    struct ctl_policies all = {0};
+    if (!ctl_policies_read(q->leader, &all)) {
+        ctl_policies_fini(&all);
+        return false;
+    }
+    /* Only the leader can check the policies and delete in one step. */
+    a->needs_nodes = a->needs_nodes || ctl_leader_level(q->leader) >= cb_op_specs[a->op].level;
+    a->selected_under = a->selected_under != 0 ? a->selected_under : all.version + 1;
+    const char *problem =
+        a->selected_under != all.version + 1 ? "the policies have changed meanwhile" : NULL;
+    bool updates = false;
+    for (size_t i = 0; problem == NULL && i < n; i++) {
+        const struct entry *e = first_entry(a) + i;
+        if (i == 0 || e->tube != e[-1].tube) {
+            updates = ctl_policies_updates(&all, cb_span_str(tube_of(a, e)));
+        }
+        a->needs_nodes |= updates;
+        if (updates && !e->is_outside && e->state != CB_STATE_BURIED) {
+            problem = "under on-duplicate=update, a waiting job can get a new body just before it "
+                      "is deleted; 'coolbeans bury' this selection first, then clear it";
+        }
+    }
+    cb_buf_append_str(q->error, problem != NULL ? problem : "");
+    ctl_policies_fini(&all);
+    return problem == NULL;
+}
+
 static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_selection *s)
 {
     if (s->state == CB_STATE_RESERVED && a->op == CB_OP_JOB_DELETE) {
@@ -134,41 +171,14 @@ static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_
             "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
         return false;
     }
-    a->deletes_by_bodies = a->op == CB_OP_JOB_DELETE && ctl_filter_needs_bodies(&s->filter);
+    if (a->op == CB_OP_JOB_DELETE && ctl_filter_needs_bodies(&s->filter)) {
+        return check_updates(a, q, 0);
+    }
     return a->op == CB_OP_JOB_DELETE ||
            (a->op == CB_OP_REDRIVE
                 ? ctl_admin_check_release(q->leader, q->targets, a->op, "redriving jobs")
                 : ctl_admin_check_level(q->leader, q->targets, cb_op_specs[a->op].level,
                                         "burying or kicking a selection"));
-}
-
-static const struct entry *first_entry(const struct ctl_action *a)
-{
-    return (const void *)cb_buf_span(&a->jobs).ptr;
-}
-
-/* Under on-duplicate=update a put can replace the body of a waiting job at any moment, and no
- * delete can check a body. A buried job keeps its body until a kick, which only the nodes check.
- * Fails if one of the next `n` jobs waits in such a tube. Sets `*needs_nodes` if one is buried. */
-static bool
-check_updates(const struct ctl_action *a, struct ctl_queue *q, size_t n, bool *needs_nodes)
-{
-    struct ctl_policies all = {0};
-    bool ok = !a->deletes_by_bodies || ctl_policies_read(q->leader, &all);
-    for (size_t i = 0; ok && i < n; i++) {
-        const struct entry *e = first_entry(a) + i;
-        if (!e->is_outside && ctl_policies_updates(&all, cb_span_str(tube_of(a, e)))) {
-            *needs_nodes = true;
-            ok = e->state == CB_STATE_BURIED;
-        }
-    }
-    if (!ok && *needs_nodes) {
-        cb_buf_append_str(q->error,
-                          "under on-duplicate=update, a waiting job can get a new body just before "
-                          "it is deleted; 'coolbeans bury' this selection first, then clear it");
-    }
-    ctl_policies_fini(&all);
-    return ok;
 }
 
 bool ctl_action_list(struct ctl_action *a,
@@ -198,7 +208,7 @@ bool ctl_action_list(struct ctl_action *a,
     if (a->from == 0) {
         cb_sort(a->jobs.base, a->count, sizeof(struct entry), by_tube);
     }
-    return ok && (a->from != 0 || check_updates(a, q, a->count, &(bool){false}));
+    return ok && (a->from != 0 || a->selected_under == 0 || check_updates(a, q, a->count));
 }
 
 uint64_t ctl_action_next(const struct ctl_action *a)
@@ -333,7 +343,8 @@ apply_by_nodes(struct ctl_action *a, struct ctl_queue *q, const struct entry *jo
     for (size_t i = 0; i < n; i++) {
         commands[i] = command_for(a, &jobs[i]);
     }
-    bool ok = ctl_admin_apply(q->leader, commands, (uint32_t)n, replies);
+    bool ok =
+        ctl_admin_apply_selected(q->leader, commands, (uint32_t)n, a->selected_under, replies);
     bool is_full = false;
     /* An older leader cannot read a job by its id. */
     bool is_resent = ok && ctl_leader_has_resent(q->leader) &&
@@ -364,10 +375,9 @@ bool ctl_action_apply(struct ctl_action *a, struct ctl_queue *q, uint64_t most)
     while (n < most && jobs[n].tube == jobs->tube) {
         n++;
     }
-    bool needs_nodes = false;
-    bool ok = check_updates(a, q, n, &needs_nodes); /* the policies can change during a prompt */
-    needs_nodes |= a->op != CB_OP_JOB_DELETE || q->targets->uses_nodes;
-    ok = ok && (n == 0 || (needs_nodes ? apply_by_nodes : delete_by_proxy)(a, q, jobs, n));
+    bool by_nodes = a->needs_nodes || a->op != CB_OP_JOB_DELETE || q->targets->uses_nodes;
+    bool ok = (a->selected_under == 0 || check_updates(a, q, 0)) && /* older leaders do not check */
+              (n == 0 || (by_nodes ? apply_by_nodes : delete_by_proxy)(a, q, jobs, n));
     cb_buf_consume(&a->jobs, ok ? n * sizeof(*jobs) : 0);
     return ok;
 }

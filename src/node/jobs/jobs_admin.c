@@ -11,6 +11,7 @@ struct pending {
     struct cb_list link; /* jobs_admin.calls */
     struct jobs_admin *admin;
     struct rpc_call *call; /* NULL once it has failed */
+    bool changes_policies;
 };
 
 static void redirect(const struct jobs_admin *a, struct rpc_call *call)
@@ -34,10 +35,43 @@ static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
     cb_free(p);
 }
 
+/* No operation can check a body, so the policies must rule out that a put replaces one. Every
+ * change of them passes through here, and is logged in the order of the calls. A buried job keeps
+ * its body until a kick, which the operation does check. */
+static bool
+check_bodies(const struct jobs_admin *a, struct rpc_call *call, const struct wire_operations *m)
+{
+    CB_LIST_FOREACH(it, &a->calls)
+    {
+        if (CB_CONTAINER(it, struct pending, link)->changes_policies) {
+            rpc_call_fail(call, RPC_UNAVAILABLE, "the policies are being changed");
+            return false;
+        }
+    }
+    const struct jsm *machine = proposer_machine(a->proposer);
+    bool ok = m->selected_under == jsm_read_policies_version(machine) + 1;
+    for (const struct cb_command *c = m->commands; ok && c < m->commands + m->n; c++) {
+        ok = c->count == JSM_STATE_BIT(CB_STATE_BURIED) ||
+             !cb_policy_updates(cb_policies_match(jsm_read_policies(machine), c->tube));
+    }
+    if (!ok) {
+        rpc_call_fail(call, RPC_FAILED_PRECONDITION,
+                      "a selected job can get a new body: the policies have changed, or its tube "
+                      "has on-duplicate=update, where only its id selects a job safely");
+    }
+    return ok;
+}
+
 static void propose(struct jobs_admin *a, struct rpc_call *call, const struct wire_operations *m)
 {
+    if (m->selected_under != 0 && !check_bodies(a, call, m)) {
+        return;
+    }
     struct pending *p = cb_malloc(sizeof(*p));
     *p = (struct pending){.admin = a, .call = call};
+    for (uint32_t i = 0; i < m->n; i++) {
+        p->changes_policies |= m->commands[i].op == CB_OP_POLICIES_SET;
+    }
     struct cb_buf why = CB_BUF_NULL;
     enum proposer_call result = proposer_call(a->proposer, m->commands, m->n, on_replies, p, &why);
     cb_buf_append(&why, "", 1);
@@ -71,7 +105,9 @@ propose_in_namespace(struct jobs_admin *a, struct rpc_call *call, const struct w
     struct jobs_scope_call scoped;
     if (jobs_scope_translate(&scoped, proposer_machine(a->proposer), rpc_call_namespace(call),
                              m->commands, m->n)) {
-        propose(a, call, &(struct wire_operations){.commands = scoped.commands, .n = m->n});
+        struct wire_operations translated = *m;
+        translated.commands = scoped.commands;
+        propose(a, call, &translated);
     } else {
         rpc_call_fail(call, scoped.is_forbidden ? RPC_PERMISSION_DENIED : RPC_INVALID_ARGUMENT,
                       scoped.problem);

@@ -77,6 +77,29 @@ def clear_keeps_a_job_that_got_another_body(options):
             client.delete(updated)
 
 
+def clear_does_not_overtake_a_change_of_the_policies(options):
+    """A slow disk keeps the change and the put unapplied while the tool checks the policies."""
+    with make_slowable(Cluster(options, "overtake", nodes=1, start=False)) as c, c.start_all().client() as client:
+        until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
+        for via in c.via_nodes, c.via_proxy:
+            c.tool("policy", "set", "default", "unique=json:id", "on-duplicate=none", c.via_nodes)
+            job, changes = client.put(b'{"id":0,"v":"bad"}'), len(c.lines("n1", "set-policies"))
+            keyboard, terminal = pty.openpty()
+            with c.tool.running("clear", "default", "--where", "v=bad", via, stdin=terminal) as clear:
+                check(any("This deletes " in line for line in clear.stderr), "clear did not print the count")
+                slow(c, "n1", added_s=1.5)
+                with c.tool.running("policy", "set", "default", "on-duplicate=update", c.via_nodes) as change:
+                    until("the change", 30, lambda count=changes: len(c.lines("n1", "set-policies")) > count)
+                    client.send(b'put 0 0 60 19\r\n{"id":0,"v":"good"}\r\n')
+                    time.sleep(0.2)  # until the leader has the put
+                    os.write(keyboard, b"y\n")
+                    client.reply(f"INSERTED {job}")
+                    slow(c, "n1")
+                    equal((change.wait(), clear.wait()), (0, 1), "the exit statuses")
+            equal(client.peek(job)[1], b'{"id":0,"v":"good"}', "the body")
+            client.delete(job)
+
+
 def clear_keeps_a_job_that_is_updated_meanwhile(options):
     bodies, stop = {}, threading.Event()
 
@@ -205,5 +228,6 @@ def beanstalkd_has_no_conditional_commands(options):
 
 if __name__ == "__main__":
     testing.main([clear_deletes_only_what_it_counted, clear_keeps_a_job_that_got_another_body,
-                  clear_keeps_a_job_that_is_updated_meanwhile, a_resent_batch_is_counted, the_dashboard_counts_in_steps,
+                  clear_does_not_overtake_a_change_of_the_policies, clear_keeps_a_job_that_is_updated_meanwhile,
+                  a_resent_batch_is_counted, the_dashboard_counts_in_steps,
                   two_kicks_leave_delayed_jobs, bury_never_reserves, beanstalkd_has_no_conditional_commands])

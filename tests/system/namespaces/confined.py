@@ -318,6 +318,19 @@ def dead_letters_with_a_history(options):
     dead_letters_in_one_outside_tube(options, keep="1h")
 
 
+def a_dead_letter_that_a_put_can_update_is_kept(options):
+    """The team cannot see the policy of the outside tube, so only the leader can refuse."""
+    with two_teams(options, "updated") as (c, shop, _), c.client() as worker:
+        c.tool("policy", "set", OUTSIDE, "unique=body", "on-duplicate=update", "dead-letter=none", "max-attempts=none")
+        c.tool("policy", "set", "*", "max-attempts=1", f"dead-letter={OUTSIDE}")
+        job = dead_letters_of(worker, "shop")[3]
+        clear = "clear", "mail", "--failed", "--grep", "letter 3", "--yes"
+        shop(*clear, code=1)
+        equal(worker.stats_job(job)["tube"], OUTSIDE, "the tube of the dead letter")
+        c.tool("policy", "set", OUTSIDE, "on-duplicate=none")
+        equal(shop.json(*clear), {"deleted": 1}, "clear")
+
+
 def tails_leave_room(options):
     with two_teams(options, "tails") as (c, shop, blog), contextlib.ExitStack() as stack:
         def open_tails(bundle, most):
@@ -343,4 +356,4 @@ def tails_leave_room(options):
 
 if __name__ == "__main__":
     testing.main([nothing_of_the_neighbor, dead_letters_in_one_outside_tube, dead_letters_with_a_history,
-                  tails_leave_room])
+                  a_dead_letter_that_a_put_can_update_is_kept, tails_leave_room])
