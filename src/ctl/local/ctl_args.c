@@ -23,14 +23,21 @@ static bool find_beside_self(char out[PATH_MAX], const char *program)
         return false;
     }
     int len = snprintf(out, PATH_MAX, "%.*s/%s", (int)(strrchr(self, '/') - self), self, program);
-    return len > 0 && len < PATH_MAX;
+    return len > 0 && len < PATH_MAX && access(out, X_OK) == 0;
+}
+
+void ctl_args_init_or_search(struct ctl_args *a, const char *program)
+{
+    char path[PATH_MAX];
+    *a = (struct ctl_args){0};
+    ctl_args_add(a, find_beside_self(path, program) ? path : program);
 }
 
 bool ctl_args_init(struct ctl_args *a, const char *program, struct cb_buf *error)
 {
     char path[PATH_MAX];
     *a = (struct ctl_args){0};
-    if (!find_beside_self(path, program) || access(path, X_OK) != 0) {
+    if (!find_beside_self(path, program)) {
         cb_buf_printf(error,
                       "%s is not in this program's directory: build or install all of coolbeans",
                       program);

@@ -15,6 +15,8 @@ struct ctl_args {
 
 /* Fails if the program is missing. ctl_args_fini is allowed either way. */
 CB_MUST_USE bool ctl_args_init(struct ctl_args *a, const char *program, struct cb_buf *error);
+/* For execvp: if the program is missing there, it is looked for in PATH. */
+void ctl_args_init_or_search(struct ctl_args *a, const char *program);
 void ctl_args_fini(struct ctl_args *a);
 
 void ctl_args_add(struct ctl_args *a, const char *argument);

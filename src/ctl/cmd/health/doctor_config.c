@@ -5,31 +5,17 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_config.h"
 #include "common/sys/cb_file.h"
+#include "ctl/local/ctl_args.h"
 #include "ctl/pki/settings.h"
 
 #define PROGRAM "coolbeans-node"
-#define ARGUMENTS_MAX 128
 #define ADVICE "; fix that, or use --skip-config-check"
 
 /* ---- the installed program ---- */
-
-/* Prefers the program beside this tool to one in PATH. */
-static void find_program(char out[static PATH_MAX])
-{
-    size_t len = PATH_MAX - sizeof(PROGRAM);
-    if (uv_exepath(out, &len) == 0) {
-        memcpy(strrchr(out, '/') + 1, PROGRAM, sizeof(PROGRAM));
-        if (access(out, X_OK) == 0) {
-            return;
-        }
-    }
-    memcpy(out, PROGRAM, sizeof(PROGRAM));
-}
 
 static bool run_quietly(char **words)
 {
@@ -51,19 +37,16 @@ static bool check_installed(void)
 {
     struct cb_buf environment = CB_BUF_NULL;
     struct cb_buf flags = CB_BUF_NULL;
-    char program[PATH_MAX];
-    char *words[ARGUMENTS_MAX + 1] = {program, (char[]){"--check-config"}};
-    char *rest;
+    struct ctl_args args;
     bool is_installed =
         cb_file_read(CB_CONFIG_DIR "/node.env", CB_CONFIG_SIZE_MAX, &environment) == 0 ||
         access(CB_CONFIG_DIR "/node.conf", F_OK) == 0;
-    find_program(program);
     settings_get_variable(cb_buf_span(&environment), "NODE_OPTIONS", &flags);
-    words[2] = strtok_r((char *)flags.base, " \t\r\n", &rest);
-    for (size_t i = 2; words[i] != NULL && i + 1 < ARGUMENTS_MAX; i++) {
-        words[i + 1] = strtok_r(NULL, " \t\r\n", &rest);
-    }
-    bool ok = !is_installed || run_quietly(words);
+    ctl_args_init_or_search(&args, PROGRAM);
+    ctl_args_add(&args, "--check-config");
+    ctl_args_add_split(&args, (const char *)flags.base);
+    bool ok = !is_installed || run_quietly(args.v);
+    ctl_args_fini(&args);
     cb_buf_fini(&flags);
     cb_buf_fini(&environment);
     return ok;

@@ -6,9 +6,9 @@
 
 #include "common/base/cb_mem.h"
 #include "ctl/cmd/setup/install.h"
+#include "ctl/local/ctl_args.h"
 #include "ctl/offline/census.h"
 
-#define ARGUMENTS_MAX 128
 #define OUTPUT_MAX 8192
 #define EXIT_NOT_FOUND 127
 
@@ -88,38 +88,21 @@ static struct path path_of(int fd)
     return files_path("/proc/self/fd/%d", fd);
 }
 
-/* Prefers the daemon that is installed beside this program. */
-static struct path find_program(enum tls_role role)
-{
-    struct path self = {""};
-    ssize_t len = readlink("/proc/self/exe", self.text, sizeof self.text - 1);
-    const char *slash = len > 0 ? strrchr(self.text, '/') : NULL;
-    int dir_len = slash != NULL ? (int)(slash + 1 - self.text) : 0;
-    struct path beside = files_path("%.*scoolbeans-%s", dir_len, self.text, tls_role_name(role));
-    return files_exist(beside.text) ? beside : files_path("coolbeans-%s", tls_role_name(role));
-}
-
 _Noreturn static void exec_check(const struct install_daemon *d, int conf, int cert, int output)
 {
     bool is_node = d->role == TLS_ROLE_NODE;
     struct cb_buf flags = CB_BUF_NULL;
     settings_get_variable(is_node && d->is_reset ? CB_SPAN_NULL : cb_buf_span(&d->env),
                           is_node ? "NODE_OPTIONS" : "PROXY_OPTIONS", &flags);
-    char *argv[ARGUMENTS_MAX] = {cb_strdup(find_program(d->role).text),
-                                 cb_strdup("--check-config"),
-                                 cb_strdup("--config"),
-                                 cb_strdup(path_of(conf).text),
-                                 cb_strdup("--tls-cert"),
-                                 cb_strdup(path_of(cert).text)};
-    size_t n = 6;
-    char *rest;
-    for (char *flag = strtok_r((char *)flags.base, " \t\r\n", &rest);
-         flag != NULL && n + 1 < ARGUMENTS_MAX; flag = strtok_r(NULL, " \t\r\n", &rest)) {
-        argv[n++] = flag;
-    }
+    struct ctl_args args;
+    ctl_args_init_or_search(&args, is_node ? "coolbeans-node" : "coolbeans-proxy");
+    ctl_args_add(&args, "--check-config");
+    ctl_args_add_pair(&args, "--config", path_of(conf).text);
+    ctl_args_add_pair(&args, "--tls-cert", path_of(cert).text);
+    ctl_args_add_split(&args, (const char *)flags.base);
     (void)dup2(output, STDOUT_FILENO);
     (void)dup2(output, STDERR_FILENO);
-    execvp(argv[0], argv);
+    execvp(args.v[0], args.v);
     _exit(EXIT_NOT_FOUND);
 }
 
