@@ -166,8 +166,8 @@ def upgrade_from_the_first_release(rig):
     return level_upgrade(rig, releases.FIRST)
 
 
-def upgrade_from_the_last_release(rig):
-    return level_upgrade(rig, releases.LAST)
+def upgrade_from_the_last_level(rig):
+    return level_upgrade(rig, releases.FOURTH)
 
 
 def restore(rig):
@@ -203,7 +203,7 @@ def ignored_flushes(rig):
 
 # Each with a file that it creates, and then renames or deletes.
 AIMS = {compaction: b"db.compact", state_transfer: b"db.new", upgrade_from_the_first_release: None,
-        upgrade_from_the_last_release: None, restore: None, restore_to_a_directory: b"partial"}
+        upgrade_from_the_last_level: None, restore: None, restore_to_a_directory: b"partial"}
 
 
 def open_states(rig, pool, file_system, recording, case, most, name=None):
@@ -247,4 +247,4 @@ def crash_states(net):
 
 
 if __name__ == "__main__":
-    guest.main([crash_states], needs_releases=[releases.FIRST, releases.LAST])
+    guest.main([crash_states], needs_releases=[releases.FIRST, releases.FOURTH])

@@ -200,7 +200,7 @@ def upgrade(options):
 
 if __name__ == "__main__":
     parser = testing.parser(__doc__)
-    parser.add_argument("--release", choices=OLD_LEVELS, default=releases.LAST, help="the commit to upgrade from")
+    parser.add_argument("--release", choices=OLD_LEVELS, default=releases.FOURTH, help="the commit to upgrade from")
     chosen = testing.parse(parser)
     releases.skip_without(chosen.release)
     testing.main([upgrade], chosen)
