@@ -17,9 +17,9 @@ _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
 
 struct entry {
     uint64_t id, place;
-    uint32_t kicks;
+    uint32_t kicks, buries;
     uint32_t tube;   /* the offset of its name in `tubes` */
-    uint32_t state;  /* that it must still have; 0: any that the operation can change */
+    uint8_t state;   /* that it must still have; 0: any that the operation can change */
     bool is_outside; /* of the namespace, which sees it in its origin */
 };
 
@@ -76,8 +76,9 @@ static void add(struct ctl_action *a,
     const struct entry e = {.id = job->id,
                             .place = is_reversed ? UINT64_MAX - job->place : job->place,
                             .kicks = (uint32_t)job->kicks,
+                            .buries = (uint32_t)job->buries,
                             .tube = add_tube(a, job->tube.len > 0 ? job->tube : cb_span_str(tube)),
-                            .state = keeps_state ? (uint32_t)job->state : 0,
+                            .state = keeps_state ? (uint8_t)job->state : 0,
                             .is_outside = is_outside};
     cb_buf_append(&a->jobs, &e, sizeof(e));
     a->count++;
@@ -132,35 +133,36 @@ static const struct entry *first_entry(const struct ctl_action *a)
 }
 
 /* Under on-duplicate=update a put can replace the body of a waiting job at any moment, and no
- * delete can check a body. A buried job keeps its body until a kick, which only the nodes check.
- * Fails if the policies have changed, or if one of the next `n` jobs waits in such a tube. */
+ * delete can check a body. Fails if one of the next `n` jobs waits in such a tube, or if the
+ * policies have changed. Only the leader can repeat this check and delete in one step. */
 static bool check_updates(struct ctl_action *a, struct ctl_queue *q, size_t n)
 {
     struct ctl_policies all = {0};
-    if (!ctl_policies_read(q->leader, &all)) {
-        ctl_policies_fini(&all);
-        return false;
-    }
-    /* Only the leader can check the policies and delete in one step. */
-    a->needs_nodes = a->needs_nodes || ctl_leader_level(q->leader) >= cb_op_specs[a->op].level;
+    uint32_t level = cb_op_specs[a->op].level;
+    bool ok = ctl_policies_read(q->leader, &all), updates = false;
+    a->needs_nodes = a->needs_nodes || (ok && ctl_leader_level(q->leader) >= level);
     a->selected_under = a->selected_under != 0 ? a->selected_under : all.version + 1;
-    const char *problem =
-        a->selected_under != all.version + 1 ? "the policies have changed meanwhile" : NULL;
-    bool updates = false;
-    for (size_t i = 0; problem == NULL && i < n; i++) {
+    if (ok && a->selected_under != all.version + 1) {
+        cb_buf_append_str(q->error, "the policies have changed meanwhile");
+        ok = false;
+    }
+    for (size_t i = 0; ok && i < n; i++) {
         const struct entry *e = first_entry(a) + i;
         if (i == 0 || e->tube != e[-1].tube) {
             updates = ctl_policies_updates(&all, cb_span_str(tube_of(a, e)));
+            a->needs_nodes |= updates;
+            ok = !updates || ctl_admin_check_level(q->leader, q->targets, level,
+                                                   "clearing by bodies under on-duplicate=update");
         }
-        a->needs_nodes |= updates;
-        if (updates && !e->is_outside && e->state != CB_STATE_BURIED) {
-            problem = "under on-duplicate=update, a waiting job can get a new body just before it "
-                      "is deleted; 'coolbeans bury' this selection first, then clear it";
+        if (ok && updates && !e->is_outside && e->state != CB_STATE_BURIED) {
+            cb_buf_append_str(q->error, "under on-duplicate=update, a waiting job can get a new "
+                                        "body just before it is deleted; 'coolbeans bury' this "
+                                        "selection first, then clear it with --state buried");
+            ok = false;
         }
     }
-    cb_buf_append_str(q->error, problem != NULL ? problem : "");
     ctl_policies_fini(&all);
-    return problem == NULL;
+    return ok;
 }
 
 static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_selection *s)
@@ -311,6 +313,7 @@ static struct cb_command command_for(const struct ctl_action *a, const struct en
         .op = a->op, .id = e->id, .tube = cb_span_str(tube_of(a, e)), .kicks = e->kicks};
     if (a->op != CB_OP_REDRIVE) {
         c.count = e->state != 0 ? BIT(e->state) : changeable_states(a->op);
+        c.reserves = e->buries; /* see Operations.selected_under; an update resets `reserves` */
     } else if (a->to != NULL) {
         c.note = cb_span_str(a->to);
     }

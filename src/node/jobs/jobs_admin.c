@@ -1,5 +1,8 @@
 #include "node/jobs/jobs_admin.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "common/base/cb_mem.h"
 #include "common/wire/wire_admin.h"
 #include "common/wire/wire_jobs.h"
@@ -35,9 +38,18 @@ static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
     cb_free(p);
 }
 
+/* A buried job keeps its body until a kick, which the operation checks, or a reserve-job. */
+static bool keeps_its_body(const struct jsm *machine, const struct cb_command *c)
+{
+    struct jsm_job_view job;
+    return !cb_policy_updates(cb_policies_match(jsm_read_policies(machine), c->tube)) ||
+           !jsm_read_job(machine, c->id, &job) || job.kicks != c->kicks ||
+           (job.state == CB_STATE_BURIED && c->count == JSM_STATE_BIT(job.state) &&
+            job.buries == c->reserves);
+}
+
 /* No operation can check a body, so the policies must rule out that a put replaces one. Every
- * change of them passes through here, and is logged in the order of the calls. A buried job keeps
- * its body until a kick, which the operation does check. */
+ * change of them passes through here, and is logged in the order of the calls. */
 static bool
 check_bodies(const struct jobs_admin *a, struct rpc_call *call, const struct wire_operations *m)
 {
@@ -49,17 +61,22 @@ check_bodies(const struct jobs_admin *a, struct rpc_call *call, const struct wir
         }
     }
     const struct jsm *machine = proposer_machine(a->proposer);
-    bool ok = m->selected_under == jsm_read_policies_version(machine) + 1;
-    for (const struct cb_command *c = m->commands; ok && c < m->commands + m->n; c++) {
-        ok = c->count == JSM_STATE_BIT(CB_STATE_BURIED) ||
-             !cb_policy_updates(cb_policies_match(jsm_read_policies(machine), c->tube));
+    char problem[128] = "";
+    if (m->selected_under != jsm_read_policies_version(machine) + 1) {
+        (void)snprintf(problem, sizeof(problem), "the policies have changed meanwhile");
     }
-    if (!ok) {
-        rpc_call_fail(call, RPC_FAILED_PRECONDITION,
-                      "a selected job can get a new body: the policies have changed, or its tube "
-                      "has on-duplicate=update, where only its id selects a job safely");
+    for (uint32_t i = 0; problem[0] == '\0' && i < m->n; i++) {
+        if (!keeps_its_body(machine, &m->commands[i])) {
+            (void)snprintf(problem, sizeof(problem),
+                           "job %" PRIu64 " may get a new body under on-duplicate=update; check "
+                           "it, and use 'coolbeans delete ID'",
+                           m->commands[i].id);
+        }
     }
-    return ok;
+    if (problem[0] != '\0') {
+        rpc_call_fail(call, RPC_FAILED_PRECONDITION, problem);
+    }
+    return problem[0] == '\0';
 }
 
 static void propose(struct jobs_admin *a, struct rpc_call *call, const struct wire_operations *m)

@@ -49,7 +49,7 @@ def clear_deletes_only_what_it_counted(options):
 
 
 def clear_keeps_a_job_that_got_another_body(options):
-    """The body changes during the prompt: once after a new policy, and once after a kick."""
+    """The body changes during the prompt: after a new policy, after a kick, and after a reserve-job."""
     def cleared_after(change, via):
         keyboard, terminal = pty.openpty()
         with c.tool.running("clear", "default", "--where", "v=bad", via, stdin=terminal) as clear:
@@ -74,6 +74,9 @@ def clear_keeps_a_job_that_got_another_body(options):
             client.delete(updated)
             client.bury(client.reserve_job(updated := client.put(b'{"id":0,"v":"bad"}'))[0])
             equal(cleared_after(lambda: client.kick_job(updated), via), 0, "the exit status")
+            client.delete(updated)
+            client.bury(client.reserve_job(updated := client.put(b'{"id":0,"v":"bad"}'))[0])
+            equal(cleared_after(lambda: client.release(client.reserve_job(updated)[0]), via), 1, "the exit status")
             client.delete(updated)
 
 
