@@ -83,7 +83,7 @@ const struct cli_command cmd_workers = {
     .most = 1,
     .summary = "list workers with their tubes and current jobs",
     .description = "Lists the connections that have reserved a job or waited for one, or only "
-                   "those that watch TUBE.",
+                   "those that watch TUBE or have lately served it.",
     .examples = "coolbeans workers emails",
     .effect = CLI_READS,
     .scope = CLI_SCOPED,
