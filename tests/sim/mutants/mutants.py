@@ -8,6 +8,7 @@ A mutant is a patch NAME.patch beside this file: a small unified diff against th
     # breaks: what it does to the product, or to the ground it stands on
     # property: which checks of the simulator should see it, with commas
     # options: more options for the simulator (may be missing)
+    # seed: one that has found it, if few do; it is tried first, until a change of the code makes it useless (may be missing)
 
 Sources are copied to DIR/tree (default build/mutants), where one patch after the other is laid on, built, run and
 taken off again. What the simulator cannot find because the product does not need it stands in needless.txt, with
@@ -55,6 +56,7 @@ class Mutant:
         self.breaks = head["breaks"]
         self.properties = [p.strip() for p in head["property"].split(",")]
         self.options = head.get("options", "").split()
+        self.seed = int(head.get("seed", "0"))
 
 
 def read_mutants():
@@ -162,11 +164,12 @@ class Found:
         self.text = text
 
 
-def simulate(tree, count, options):
+def simulate(tree, count, options, first_seed=1):
     """Returns the first failure, or None."""
     r = subprocess.run(
-        [tree.program, "--first", "1", "--count", str(count), "--jobs", str(tree.jobs), "-q", "--stop-at-first"]
-        + options, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, errors="replace", check=False)
+        [tree.program, "--first", str(first_seed), "--count", str(count), "--jobs", str(tree.jobs), "-q",
+         "--stop-at-first"] + options,
+        stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, errors="replace", check=False)
     first = None
     for m in FAILED.finditer(r.stderr):
         seed = int(m.group(1))
@@ -191,7 +194,7 @@ def try_one(tree, m, args, reason):
         tree.lay_on(m)
         tree.build(m.name)
         built = time.monotonic()
-        found = simulate(tree, args.seeds, m.options)
+        found = (m.seed and simulate(tree, 1, m.options, m.seed)) or simulate(tree, args.seeds, m.options)
     finally:
         tree.take_off(m)
     seconds = f"{built - start:6.1f} {time.monotonic() - built:7.1f}"
