@@ -23,16 +23,7 @@ static const struct wire_field change_request_fields[] = {
 };
 static const struct wire_table change_request =
     WIRE_TABLE(change_request, change_request_fields, check_change_request);
-
-void wire_change_request_encode(const struct wire_change_request *m, struct cb_buf *out)
-{
-    wire_table_encode(&change_request, m, out);
-}
-
-enum wire_error wire_change_request_decode(struct wire_change_request *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&change_request, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_change_request, change_request)
 
 static enum wire_error check_change_reply(const void *decoded)
 {
@@ -47,13 +38,4 @@ static const struct wire_field change_reply_fields[] = {
 };
 static const struct wire_table change_reply =
     WIRE_TABLE(change_reply, change_reply_fields, check_change_reply);
-
-void wire_change_reply_encode(const struct wire_change_reply *m, struct cb_buf *out)
-{
-    wire_table_encode(&change_reply, m, out);
-}
-
-enum wire_error wire_change_reply_decode(struct wire_change_reply *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&change_reply, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_change_reply, change_reply)

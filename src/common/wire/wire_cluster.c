@@ -85,16 +85,7 @@ static const struct wire_field watch_fields[] = {
 };
 static const struct wire_table watch = WIRE_TABLE(watch_request, watch_fields, NULL);
 static const struct wire_table locked_out = WIRE_TABLE(locked_out, watch_fields, NULL);
-
-void wire_watch_encode(const struct wire_watch *m, struct cb_buf *out)
-{
-    wire_table_encode(&watch, m, out);
-}
-
-enum wire_error wire_watch_decode(struct wire_watch *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&watch, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_watch, watch)
 
 static const struct wire_field pending_fields[] = {
     [1] = WIRE_FIELD(cb_pending, is_program_replaced), [2] = WIRE_FIELD(cb_pending, restart_keys),
@@ -155,17 +146,7 @@ static const struct wire_field proxy_fields[] = {
 /* A proxy leaves the name and the address of its profile empty, which pays for the tags. */
 _Static_assert(sizeof(struct wire_proxy) <= CB_PROXY_PROFILE_MAX, "the largest profile fits");
 static const struct wire_table proxy = WIRE_TABLE(proxy, proxy_fields, NULL);
-
-void wire_proxy_encode(const struct wire_proxy *m, struct cb_buf *out)
-{
-    wire_table_encode(&proxy, m, out);
-}
-
-enum wire_error wire_proxy_decode(struct wire_proxy *m, struct cb_span bytes)
-{
-    memset(m, 0, sizeof(*m));
-    return wire_table_decode(&proxy, m, NULL, bytes);
-}
+WIRE_DEFINE_VALUE(wire_proxy, proxy)
 
 static const struct wire_field status_fields[] = {
     [1] = WIRE_SPAN(wire_status, name, CB_NODE_NAME_MAX),
@@ -236,16 +217,7 @@ static const struct wire_field state_request_fields[] = {
 };
 static const struct wire_table state_request =
     WIRE_TABLE(state_request, state_request_fields, check_state_request);
-
-void wire_state_request_encode(const struct wire_state_request *m, struct cb_buf *out)
-{
-    wire_table_encode(&state_request, m, out);
-}
-
-enum wire_error wire_state_request_decode(struct wire_state_request *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&state_request, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_state_request, state_request)
 
 static enum wire_error check_state_reply(const void *decoded)
 {

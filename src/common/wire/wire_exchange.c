@@ -13,16 +13,7 @@ static const struct wire_field identify_request_fields[] = {
 };
 static const struct wire_table identify_request =
     WIRE_TABLE(identify_request, identify_request_fields, NULL);
-
-void wire_identify_request_encode(const struct wire_identify_request *m, struct cb_buf *out)
-{
-    wire_table_encode(&identify_request, m, out);
-}
-
-enum wire_error wire_identify_request_decode(struct wire_identify_request *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&identify_request, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_identify_request, identify_request)
 
 static enum wire_error check_identify_reply(const void *decoded)
 {
@@ -49,16 +40,7 @@ static const struct wire_field identify_reply_fields[] = {
 };
 static const struct wire_table identify_reply =
     WIRE_TABLE(identify_reply, identify_reply_fields, check_identify_reply);
-
-void wire_identify_reply_encode(const struct wire_identify_reply *m, struct cb_buf *out)
-{
-    wire_table_encode(&identify_reply, m, out);
-}
-
-enum wire_error wire_identify_reply_decode(struct wire_identify_reply *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&identify_reply, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_identify_reply, identify_reply)
 
 static enum wire_error check_clock_reply(const void *decoded)
 {
@@ -76,16 +58,7 @@ static const struct wire_field clock_reply_fields[] = {
 };
 static const struct wire_table clock_reply =
     WIRE_TABLE(clock_reply, clock_reply_fields, check_clock_reply);
-
-void wire_clock_reply_encode(const struct wire_clock_reply *m, struct cb_buf *out)
-{
-    wire_table_encode(&clock_reply, m, out);
-}
-
-enum wire_error wire_clock_reply_decode(struct wire_clock_reply *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&clock_reply, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_clock_reply, clock_reply)
 
 static enum wire_error check_digests_reply(const void *decoded)
 {
@@ -106,16 +79,7 @@ static const struct wire_field digests_reply_fields[] = {
 };
 static const struct wire_table digests_reply =
     WIRE_TABLE(digests_reply, digests_reply_fields, check_digests_reply);
-
-void wire_digests_reply_encode(const struct wire_digests_reply *m, struct cb_buf *out)
-{
-    wire_table_encode(&digests_reply, m, out);
-}
-
-enum wire_error wire_digests_reply_decode(struct wire_digests_reply *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&digests_reply, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_digests_reply, digests_reply)
 
 /* ---- the exchange ---- */
 
@@ -139,16 +103,7 @@ static const struct wire_field exchange_request_fields[] = {
 };
 static const struct wire_table exchange_request =
     WIRE_TABLE(exchange_request, exchange_request_fields, NULL);
-
-void wire_exchange_request_encode(const struct wire_exchange_request *m, struct cb_buf *out)
-{
-    wire_table_encode(&exchange_request, m, out);
-}
-
-enum wire_error wire_exchange_request_decode(struct wire_exchange_request *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&exchange_request, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_exchange_request, exchange_request)
 
 static enum wire_error check_exchange_reply(const void *decoded)
 {
@@ -176,13 +131,4 @@ static const struct wire_field exchange_reply_fields[] = {
 };
 static const struct wire_table exchange_reply =
     WIRE_TABLE(exchange_reply, exchange_reply_fields, check_exchange_reply);
-
-void wire_exchange_reply_encode(const struct wire_exchange_reply *m, struct cb_buf *out)
-{
-    wire_table_encode(&exchange_reply, m, out);
-}
-
-enum wire_error wire_exchange_reply_decode(struct wire_exchange_reply *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&exchange_reply, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_exchange_reply, exchange_reply)

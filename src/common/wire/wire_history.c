@@ -130,20 +130,4 @@ void wire_history_query_fini(struct wire_history_query *m)
     m->arena = NULL;
 }
 
-void wire_history_page_encode(const struct wire_history_page *m, struct cb_buf *out)
-{
-    wire_table_encode(&page, m, out);
-}
-
-enum wire_error wire_history_page_decode(struct wire_history_page *m, struct cb_span bytes)
-{
-    wire_history_page_fini(m);
-    return wire_table_decode(&page, m, &m->arena, bytes);
-}
-
-void wire_history_page_fini(struct wire_history_page *m)
-{
-    cb_free(m->records);
-    wire_decode_arena_destroy(m->arena);
-    *m = (struct wire_history_page){0};
-}
+WIRE_DEFINE_PAGE(wire_history_page, page, records)

@@ -171,21 +171,12 @@ static const struct wire_field policy_page_fields[] = {
 static const struct wire_table policy_page = WIRE_TABLE(policy_page, policy_page_fields, NULL);
 /* clang-format on */
 
-void wire_tube_query_encode(const struct wire_tube_query *m, struct cb_buf *out)
-{
-    wire_table_encode(&tube_query, m, out);
-}
+WIRE_DEFINE_VALUE(wire_tube_query, tube_query)
 
 void wire_job_query_encode(const struct wire_job_query *m, struct cb_buf *out)
 {
     const struct job_query_message message = {*m, cb_span(m->group, m->group_len)};
     wire_table_encode(&job_query, &message, out);
-}
-
-enum wire_error wire_tube_query_decode(struct wire_tube_query *m, struct cb_span bytes)
-{
-    *m = (struct wire_tube_query){0};
-    return wire_table_decode(&tube_query, m, NULL, bytes);
 }
 
 enum wire_error wire_job_query_decode(struct wire_job_query *m, struct cb_span bytes)
@@ -211,71 +202,13 @@ struct wire_job_row *wire_job_page_add(struct wire_job_page *m)
     return WIRE_ARRAY_ADD(m, jobs);
 }
 
-void wire_tube_page_encode(const struct wire_tube_page *m, struct cb_buf *out)
-{
-    wire_table_encode(&tube_page, m, out);
-}
-
-void wire_job_page_encode(const struct wire_job_page *m, struct cb_buf *out)
-{
-    wire_table_encode(&job_page, m, out);
-}
-
-enum wire_error wire_tube_page_decode(struct wire_tube_page *m, struct cb_span bytes)
-{
-    wire_tube_page_fini(m);
-    return wire_table_decode(&tube_page, m, &m->arena, bytes);
-}
-
-enum wire_error wire_job_page_decode(struct wire_job_page *m, struct cb_span bytes)
-{
-    wire_job_page_fini(m);
-    return wire_table_decode(&job_page, m, &m->arena, bytes);
-}
-
-void wire_tube_page_fini(struct wire_tube_page *m)
-{
-    cb_free(m->tubes);
-    wire_decode_arena_destroy(m->arena);
-    *m = (struct wire_tube_page){0};
-}
-
-void wire_job_page_fini(struct wire_job_page *m)
-{
-    cb_free(m->jobs);
-    wire_decode_arena_destroy(m->arena);
-    *m = (struct wire_job_page){0};
-}
-
-void wire_policy_query_encode(const struct wire_policy_query *m, struct cb_buf *out)
-{
-    wire_table_encode(&policy_query, m, out);
-}
-
-enum wire_error wire_policy_query_decode(struct wire_policy_query *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&policy_query, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_PAGE(wire_tube_page, tube_page, tubes)
+WIRE_DEFINE_PAGE(wire_job_page, job_page, jobs)
+WIRE_DEFINE_VALUE(wire_policy_query, policy_query)
 
 struct wire_policy_counts *wire_policy_page_add(struct wire_policy_page *m)
 {
     return WIRE_ARRAY_ADD(m, counts);
 }
 
-void wire_policy_page_encode(const struct wire_policy_page *m, struct cb_buf *out)
-{
-    wire_table_encode(&policy_page, m, out);
-}
-
-enum wire_error wire_policy_page_decode(struct wire_policy_page *m, struct cb_span bytes)
-{
-    wire_policy_page_fini(m);
-    return wire_table_decode(&policy_page, m, &m->arena, bytes);
-}
-
-void wire_policy_page_fini(struct wire_policy_page *m)
-{
-    cb_free(m->counts);
-    wire_decode_arena_destroy(m->arena);
-    *m = (struct wire_policy_page){0};
-}
+WIRE_DEFINE_PAGE(wire_policy_page, policy_page, counts)

@@ -47,35 +47,11 @@ static const struct wire_field page_fields[] = {
 static const struct wire_table page = WIRE_TABLE(namespace_page, page_fields, NULL);
 /* clang-format on */
 
-void wire_namespace_query_encode(const struct wire_namespace_query *m, struct cb_buf *out)
-{
-    wire_table_encode(&query, m, out);
-}
-
-enum wire_error wire_namespace_query_decode(struct wire_namespace_query *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&query, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_namespace_query, query)
 
 struct wire_namespace_row *wire_namespace_page_add(struct wire_namespace_page *m)
 {
     return WIRE_ARRAY_ADD(m, namespaces);
 }
 
-void wire_namespace_page_encode(const struct wire_namespace_page *m, struct cb_buf *out)
-{
-    wire_table_encode(&page, m, out);
-}
-
-enum wire_error wire_namespace_page_decode(struct wire_namespace_page *m, struct cb_span bytes)
-{
-    wire_namespace_page_fini(m);
-    return wire_table_decode(&page, m, &m->arena, bytes);
-}
-
-void wire_namespace_page_fini(struct wire_namespace_page *m)
-{
-    cb_free(m->namespaces);
-    wire_decode_arena_destroy(m->arena);
-    *m = (struct wire_namespace_page){0};
-}
+WIRE_DEFINE_PAGE(wire_namespace_page, page, namespaces)

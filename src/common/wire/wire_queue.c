@@ -36,16 +36,7 @@ static const struct wire_field leadership_fields[] = {
 };
 static const struct wire_table leadership =
     WIRE_TABLE(leadership, leadership_fields, check_leadership);
-
-void wire_leadership_encode(const struct wire_leadership *m, struct cb_buf *out)
-{
-    wire_table_encode(&leadership, m, out);
-}
-
-enum wire_error wire_leadership_decode(struct wire_leadership *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&leadership, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_leadership, leadership)
 
 /* ---- a session's messages ---- */
 

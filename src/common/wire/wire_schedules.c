@@ -33,36 +33,11 @@ static const struct wire_field page_fields[] = {
     [5] = WIRE_GROWING(wire_schedule_page, last_jobs, CB_SCHEDULES_MAX, last_job),
 };
 static const struct wire_table page = WIRE_TABLE(schedule_page, page_fields, NULL);
-
-void wire_schedule_query_encode(const struct wire_schedule_query *m, struct cb_buf *out)
-{
-    wire_table_encode(&query, m, out);
-}
-
-enum wire_error wire_schedule_query_decode(struct wire_schedule_query *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&query, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_schedule_query, query)
 
 struct wire_last_job *wire_schedule_page_add(struct wire_schedule_page *m)
 {
     return WIRE_ARRAY_ADD(m, last_jobs);
 }
 
-void wire_schedule_page_encode(const struct wire_schedule_page *m, struct cb_buf *out)
-{
-    wire_table_encode(&page, m, out);
-}
-
-enum wire_error wire_schedule_page_decode(struct wire_schedule_page *m, struct cb_span bytes)
-{
-    wire_schedule_page_fini(m);
-    return wire_table_decode(&page, m, &m->arena, bytes);
-}
-
-void wire_schedule_page_fini(struct wire_schedule_page *m)
-{
-    cb_free(m->last_jobs);
-    wire_decode_arena_destroy(m->arena);
-    *m = (struct wire_schedule_page){0};
-}
+WIRE_DEFINE_PAGE(wire_schedule_page, page, last_jobs)

@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "common/base/cb_mem.h"
 #include "common/wire/wire_pack.h"
 
 struct wire_table;
@@ -75,5 +76,33 @@ enum wire_error wire_table_decode(const struct wire_table *t,
 /* Of a message that borrows nothing: overwrites its `size` bytes, with zeroes on an error. */
 enum wire_error
 wire_table_decode_value(const struct wire_table *t, void *m, size_t size, struct cb_span bytes);
+
+/* clang-format off */
+#define WIRE_DEFINE_ENCODE(T, table) \
+    void T##_encode(const struct T *m, struct cb_buf *out) { wire_table_encode(&(table), m, out); }
+
+/* Defines T_encode and T_decode for a message that borrows nothing. */
+#define WIRE_DEFINE_VALUE(T, table) \
+    WIRE_DEFINE_ENCODE(T, table) \
+    enum wire_error T##_decode(struct T *m, struct cb_span bytes) \
+    { \
+        return wire_table_decode_value(&(table), m, sizeof(*m), bytes); \
+    }
+
+/* Defines T_encode, T_decode and T_fini for a message with an arena and one growing list. */
+#define WIRE_DEFINE_PAGE(T, table, list) \
+    WIRE_DEFINE_ENCODE(T, table) \
+    enum wire_error T##_decode(struct T *m, struct cb_span bytes) \
+    { \
+        T##_fini(m); \
+        return wire_table_decode(&(table), m, &m->arena, bytes); \
+    } \
+    void T##_fini(struct T *m) \
+    { \
+        cb_free(m->list); \
+        wire_decode_arena_destroy(m->arena); \
+        *m = (struct T){0}; \
+    }
+/* clang-format on */
 
 #endif

@@ -53,35 +53,11 @@ static const struct wire_field page_fields[] = {
 static const struct wire_table page = WIRE_TABLE(worker_page, page_fields, NULL);
 /* clang-format on */
 
-void wire_worker_query_encode(const struct wire_worker_query *m, struct cb_buf *out)
-{
-    wire_table_encode(&query, m, out);
-}
-
-enum wire_error wire_worker_query_decode(struct wire_worker_query *m, struct cb_span bytes)
-{
-    return wire_table_decode_value(&query, m, sizeof(*m), bytes);
-}
+WIRE_DEFINE_VALUE(wire_worker_query, query)
 
 struct wire_worker_row *wire_worker_page_add(struct wire_worker_page *m)
 {
     return WIRE_ARRAY_ADD(m, workers);
 }
 
-void wire_worker_page_encode(const struct wire_worker_page *m, struct cb_buf *out)
-{
-    wire_table_encode(&page, m, out);
-}
-
-enum wire_error wire_worker_page_decode(struct wire_worker_page *m, struct cb_span bytes)
-{
-    wire_worker_page_fini(m);
-    return wire_table_decode(&page, m, &m->arena, bytes);
-}
-
-void wire_worker_page_fini(struct wire_worker_page *m)
-{
-    cb_free(m->workers);
-    wire_decode_arena_destroy(m->arena);
-    *m = (struct wire_worker_page){0};
-}
+WIRE_DEFINE_PAGE(wire_worker_page, page, workers)
