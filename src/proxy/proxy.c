@@ -108,8 +108,7 @@ reload_listeners(struct proxy *p, const struct proxy_options *fresh, struct cb_b
 {
     const struct proxy_listen_config config = listeners_of(fresh);
     if (p->leave.phase != PROXY_SERVING) {
-        cb_buf_append_str(error, "the proxy is stopping");
-        return false;
+        return CB_FAIL(error, "the proxy is stopping");
     }
     if (!proxy_listen_prepare(&p->listen, &config, error) ||
         !proxy_tls_reload_clients(&p->tls, &fresh->client_tls, error)) {

@@ -41,6 +41,8 @@ void cb_buf_commit(struct cb_buf *b, size_t len);
 void cb_buf_append(struct cb_buf *b, const void *p, size_t len);
 void cb_buf_append_str(struct cb_buf *b, const char *s);
 void cb_buf_printf(struct cb_buf *b, const char *fmt, ...) CB_PRINTF(2, 3);
+/* Appends an error's text, and is false. As a macro it shows that value to static analyzers. */
+#define CB_FAIL(error, ...) (cb_buf_printf(error, __VA_ARGS__), false)
 
 /* Drops `len` bytes from the front. */
 void cb_buf_consume(struct cb_buf *b, size_t len);

@@ -184,10 +184,8 @@ bool cb_cron_parse(struct cb_cron *out, struct cb_span text, struct cb_buf *erro
     size_t n = split(text, parts);
     n = n == 1 ? split(expand_shortcut(parts[0]), parts) : n;
     if (n != CB_CRON_FIELDS) {
-        cb_buf_append_str(error,
-                          "expected five fields (minute, hour, day of the month, month, day of "
-                          "the week), or @hourly, @daily, @weekly, @monthly or @yearly");
-        return false;
+        return CB_FAIL(error, "expected five fields (minute, hour, day of the month, month, day of "
+                              "the week), or @hourly, @daily, @weekly, @monthly or @yearly");
     }
     *out = (struct cb_cron){0};
     for (size_t i = 0; i < CB_CRON_FIELDS; i++) {
@@ -206,8 +204,7 @@ bool cb_cron_parse(struct cb_cron *out, struct cb_span text, struct cb_buf *erro
     out->is_either_day = !take_star(&parts[CB_CRON_DAY]) && !take_star(&parts[CB_CRON_WEEKDAY]);
     out->has_minute_star = take_star(&parts[CB_CRON_MINUTE]);
     if (!matches_a_date(out)) {
-        cb_buf_append_str(error, "none of its months has such a day");
-        return false;
+        return CB_FAIL(error, "none of its months has such a day");
     }
     return true;
 }

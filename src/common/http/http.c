@@ -351,10 +351,9 @@ static bool open_socket(const char *address, struct cb_listen *out, struct cb_bu
     struct cb_addr a;
     enum cb_addr_result r = cb_addr_parse(&a, address);
     if (r != CB_ADDR_OK || a.kind == CB_ADDR_NAME) {
-        cb_buf_printf(error, "cannot serve HTTP at %s: %s", address,
-                      r == CB_ADDR_OK ? "give an IPv4 or IPv6 address, not a name"
-                                      : cb_addr_strerror(r));
-        return false;
+        return CB_FAIL(error, "cannot serve HTTP at %s: %s", address,
+                       r == CB_ADDR_OK ? "give an IPv4 or IPv6 address, not a name"
+                                       : cb_addr_strerror(r));
     }
     return cb_listen_open(out, &a, HTTP_SERVE_CONNECTIONS_MAX, error) == CB_LISTEN_OK;
 }

@@ -132,13 +132,11 @@ struct rpc_health *rpc_health_create(struct rpc_server *server)
     const struct rpc_method methods[] = {
         {
             .path = "/grpc.health.v1.Health/Check",
-            .kind = RPC_UNARY,
             .ctx = h,
             .on_call = on_check,
         },
         {
             .path = "/grpc.health.v1.Health/Watch",
-            .kind = RPC_BIDI,
             .ctx = h,
             .on_stream = on_watch,
         },

@@ -156,7 +156,7 @@ static void dispatch(struct rpc_server *server,
                         "too many calls are open on this server", call_ended, server);
     } else if (method->path == NULL) {
         rpc_call_reject(server->rpc, call, RPC_UNIMPLEMENTED, "unknown method", call_ended, server);
-    } else if (method->kind == RPC_UNARY) {
+    } else if (method->on_call != NULL) {
         rpc_call_accept(server->rpc, call, method, peer, call_ended, server);
     } else {
         open_stream(server, method, call, peer);
@@ -345,7 +345,7 @@ void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods,
 {
     for (const struct rpc_method *m = methods; m < methods + count; m++) {
         CB_ASSERT(!server->started && server->count < CB_RPC_METHODS_MAX);
-        CB_ASSERT(m->kind == RPC_UNARY ? m->on_call != NULL : m->on_stream != NULL);
+        CB_ASSERT((m->on_call != NULL) != (m->on_stream != NULL));
         server->methods[server->count] = *m;
         server->methods[server->count++].path = cb_strdup(m->path);
     }

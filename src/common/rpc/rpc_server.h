@@ -32,20 +32,15 @@
 struct rpc_server;
 struct rpc_call;
 
-enum rpc_kind {
-    RPC_UNARY,
-    RPC_BIDI, /* also for methods where only one side streams */
-};
-
+/* Set one of the handlers. */
 struct rpc_method {
     const char *path; /* "/coolbeans.v1.Queue/Session"; copied */
-    enum rpc_kind kind;
-    void *ctx; /* handed to the handler */
-    /* RPC_UNARY: `request` is valid during the call. `call` stays valid until it is answered, with
+    void *ctx;        /* handed to the handler */
+    /* Unary: `request` is valid during the call. `call` stays valid until it is answered, with
      * rpc_call_reply or rpc_call_fail, exactly once, now or later, also when the client has gone.
      */
     void (*on_call)(void *ctx, struct rpc_call *call, struct cb_span request);
-    /* RPC_BIDI: must call rpc_stream_accept; may already send or finish. */
+    /* If either side streams: must call rpc_stream_accept; may already send or finish. */
     void (*on_stream)(void *ctx, struct rpc_stream *s);
 };
 

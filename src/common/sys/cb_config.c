@@ -52,8 +52,7 @@ set_switch(const struct cb_option *o, const char *value, void *values, struct cb
             return true;
         }
     }
-    cb_buf_printf(error, "%s got '%s', but needs yes or no", o->long_name, value);
-    return false;
+    return CB_FAIL(error, "%s got '%s', but needs yes or no", o->long_name, value);
 }
 
 /* In a file people write "a, b" for the "a,b" of a command line. */
@@ -75,9 +74,8 @@ static bool set_value(const struct cb_option *o, char *value, void *values, stru
         return set_switch(o, value, values, error);
     }
     if (value == NULL || value[0] == '\0') {
-        cb_buf_printf(error, "%s has no value; write '%s = %s', or remove the line", o->long_name,
-                      o->long_name, o->arg);
-        return false;
+        return CB_FAIL(error, "%s has no value; write '%s = %s', or remove the line", o->long_name,
+                       o->long_name, o->arg);
     }
     if (o->kind == CB_OPTION_LIST) {
         close_up_commas(value);
@@ -178,14 +176,12 @@ static bool take_setting(struct reader *r, const struct cb_config_text *t, struc
     const struct cb_option *o = nearest(r->spec, t->key);
     size_t i = (size_t)(o - r->spec->options);
     if (strcmp(o->long_name, t->key) != 0) {
-        cb_buf_printf(error, "unknown key '%.*s'; the nearest known key is '%s'", KEY_MAX, t->key,
-                      o->long_name);
-        return false;
+        return CB_FAIL(error, "unknown key '%.*s'; the nearest known key is '%s'", KEY_MAX, t->key,
+                       o->long_name);
     }
     if (r->lines[i] != 0 && o->kind != CB_OPTION_LIST) {
-        cb_buf_printf(error, "%s is set in line %u already; remove one of the two", t->key,
-                      r->lines[i]);
-        return false;
+        return CB_FAIL(error, "%s is set in line %u already; remove one of the two", t->key,
+                       r->lines[i]);
     }
     r->lines[i] = t->line;
     if (r->given[i]) {
@@ -267,9 +263,8 @@ static bool check_log_level(const struct cb_config *c, struct cb_buf *error)
 {
     enum cb_log_level level;
     if (!cb_log_level_parse(c->log_level, &level)) {
-        cb_buf_printf(error, "--log-level got '%s', but needs error, warn, info or debug",
-                      c->log_level);
-        return false;
+        return CB_FAIL(error, "--log-level got '%s', but needs error, warn, info or debug",
+                       c->log_level);
     }
     return true;
 }
@@ -322,10 +317,9 @@ bool cb_config_http(const char *text,
     (void)snprintf(formatted, CB_ADDRESS_MAX, "%s%s", text[0] == ':' ? "[::]" : "", text);
     if (cb_addr_parse(out, formatted) != CB_ADDR_OK || out->port == 0 ||
         (out->kind != CB_ADDR_IPV4 && out->kind != CB_ADDR_IPV6)) {
-        cb_buf_printf(
+        return CB_FAIL(
             error, "--http: '%s' is not ADDR:PORT with an IP address, or :PORT for all addresses",
             text);
-        return false;
     }
     return true;
 }

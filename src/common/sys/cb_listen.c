@@ -132,11 +132,10 @@ static bool make_way(const struct sockaddr_un *at, struct cb_buf *error)
         return true; /* bind says what else is wrong */
     }
     if (!S_ISSOCK(st.st_mode)) {
-        cb_buf_printf(
+        return CB_FAIL(
             error,
             "cannot listen on unix:%s: the path exists and is not a socket; remove or rename it",
             at->sun_path);
-        return false;
     }
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool is_served = fd >= 0 && connect(fd, (const struct sockaddr *)at, sizeof *at) == 0;
@@ -144,9 +143,8 @@ static bool make_way(const struct sockaddr_un *at, struct cb_buf *error)
         (void)close(fd);
     }
     if (is_served) {
-        cb_buf_printf(error, "cannot listen on unix:%s: another process listens there",
-                      at->sun_path);
-        return false;
+        return CB_FAIL(error, "cannot listen on unix:%s: another process listens there",
+                       at->sun_path);
     }
     (void)unlink(at->sun_path);
     return true;

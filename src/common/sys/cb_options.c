@@ -169,8 +169,7 @@ static bool set_address(const struct cb_option *o, const char *text, void *at, s
     enum cb_addr_result r = cb_addr_parse(&addr, text);
     if (r != CB_ADDR_OK) {
         put_name(o, error);
-        cb_buf_printf(error, " got '%s': %s", text, cb_addr_strerror(r));
-        return false;
+        return CB_FAIL(error, " got '%s': %s", text, cb_addr_strerror(r));
     }
     memcpy(at, &text, sizeof text);
     return true;
@@ -181,8 +180,7 @@ static bool add_item(const struct cb_option *o, const char *text, void *at, stru
     struct cb_option_list *list = at;
     if (list->len == CB_OPTION_LIST_MAX) {
         put_name(o, error);
-        cb_buf_printf(error, " is given more than %d times; give it fewer", CB_OPTION_LIST_MAX);
-        return false;
+        return CB_FAIL(error, " is given more than %d times; give it fewer", CB_OPTION_LIST_MAX);
     }
     list->items[list->len++] = text;
     return true;
@@ -316,8 +314,7 @@ bool cb_options_check_required(const struct cb_options *spec,
             put_name(o, error);
             cb_buf_append_str(error, " is missing; give it as ");
             put_name(o, error);
-            cb_buf_printf(error, " %s", o->arg != NULL ? o->arg : "");
-            return false;
+            return CB_FAIL(error, " %s", o->arg != NULL ? o->arg : "");
         }
     }
     return true;

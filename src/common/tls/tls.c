@@ -36,9 +36,8 @@ static bool read_file(const char *path, struct cb_buf *text, struct cb_buf *erro
     cb_buf_clear(text);
     int err = cb_file_read(path, TLS_FILE_MAX + 1, text);
     if (err != 0 || cb_buf_len(text) > TLS_FILE_MAX) {
-        cb_buf_printf(error, "cannot read %s: %s", path,
-                      err != 0 ? strerror(err) : "it is larger than 1 MiB");
-        return false;
+        return CB_FAIL(error, "cannot read %s: %s", path,
+                       err != 0 ? strerror(err) : "it is larger than 1 MiB");
     }
     return true;
 }
@@ -50,12 +49,10 @@ static bool parse_certs(const char *path,
 {
     *out = tls_x509_read_all(cb_buf_span(text));
     if (*out == NULL) {
-        cb_buf_printf(error, "%s is truncated or corrupt: a PEM block cannot be parsed", path);
-        return false;
+        return CB_FAIL(error, "%s is truncated or corrupt: a PEM block cannot be parsed", path);
     }
     if (sk_X509_num(*out) <= 0) {
-        cb_buf_printf(error, "%s holds no certificate in PEM format", path);
-        return false;
+        return CB_FAIL(error, "%s holds no certificate in PEM format", path);
     }
     return true;
 }
@@ -70,13 +67,11 @@ read_key(struct material *m, const struct tls_config *c, struct cb_buf *text, st
     }
     m->key = tls_x509_read_key(cb_buf_span(text));
     if (m->key == NULL) {
-        cb_buf_printf(error, "%s holds no private key in PEM format without a passphrase", path);
-        return false;
+        return CB_FAIL(error, "%s holds no private key in PEM format without a passphrase", path);
     }
     if (X509_check_private_key(sk_X509_value(m->chain, 0), m->key) != 1) {
-        cb_buf_printf(error, "the key in %s does not belong to the first certificate in %s", path,
-                      c->cert);
-        return false;
+        return CB_FAIL(error, "the key in %s does not belong to the first certificate in %s", path,
+                       c->cert);
     }
     return true;
 }
@@ -94,8 +89,7 @@ static bool split_off_cas(struct material *m, const char *path, struct cb_buf *e
         CB_ASSERT(sk_X509_push(m->cas, X509_dup(sk_X509_value(m->chain, last))) > 0);
     }
     if (sk_X509_num(m->cas) <= 0) {
-        cb_buf_printf(error, "%s holds no CA's certificate: append it, or give --tls-ca", path);
-        return false;
+        return CB_FAIL(error, "%s holds no CA's certificate: append it, or give --tls-ca", path);
     }
     return true;
 }
@@ -268,17 +262,15 @@ static bool check_chain(struct tls *t, const struct material *m, int purpose, st
 static bool check_as_peers_will(struct tls *t, const struct material *m, struct cb_buf *error)
 {
     if (!tls_x509_identity(sk_X509_value(m->chain, 0), &t->identity)) {
-        cb_buf_printf(error,
-                      "%s: the certificate needs one subject alternative name "
-                      "URI:coolbeans://CLUSTER/%s/NAME",
-                      t->path, tls_role_name(t->role));
-        return false;
+        return CB_FAIL(error,
+                       "%s: the certificate needs one subject alternative name "
+                       "URI:coolbeans://CLUSTER/%s/NAME",
+                       t->path, tls_role_name(t->role));
     }
     if (!tls_role_includes(t->identity.role, t->role)) {
-        cb_buf_printf(error, "%s: the certificate has the role %s, but %s is needed", t->path,
-                      tls_role_name(t->identity.role),
-                      t->role == TLS_ROLE_VIEWER ? "viewer or operator" : tls_role_name(t->role));
-        return false;
+        return CB_FAIL(error, "%s: the certificate has the role %s, but %s is needed", t->path,
+                       tls_role_name(t->identity.role),
+                       t->role == TLS_ROLE_VIEWER ? "viewer or operator" : tls_role_name(t->role));
     }
     return check_chain(t, m, X509_PURPOSE_SSL_CLIENT, error) &&
            (t->role != TLS_ROLE_NODE || check_chain(t, m, X509_PURPOSE_SSL_SERVER, error));
@@ -305,8 +297,7 @@ create(struct tls **out, const struct tls_config *config, enum tls_role role, st
     enum tls_mode mode = TLS_MODE_REQUIRE;
     *out = NULL;
     if (config->mode != NULL && !tls_mode_parse(config->mode, &mode)) {
-        cb_buf_printf(error, "--tls-mode is allow, prefer or require, not '%s'", config->mode);
-        return false;
+        return CB_FAIL(error, "--tls-mode is allow, prefer or require, not '%s'", config->mode);
     }
     if (config->cert == NULL) {
         bool is_meant = config->key != NULL || config->ca != NULL || config->mode != NULL;
@@ -404,14 +395,12 @@ static bool can_replace(const struct tls *t, const struct tls *fresh, struct cb_
 {
     uint64_t now_s = (uint64_t)time(NULL);
     if (now_s < fresh->valid_from_s || now_s >= fresh->expires_s) {
-        cb_buf_printf(error, "%s: the certificate, its chain or the CA %s", fresh->path,
-                      now_s >= fresh->expires_s ? "has expired" : "is not valid yet");
-        return false;
+        return CB_FAIL(error, "%s: the certificate, its chain or the CA %s", fresh->path,
+                       now_s >= fresh->expires_s ? "has expired" : "is not valid yet");
     }
     if (strcmp(fresh->identity.cluster, t->identity.cluster) != 0) {
-        cb_buf_printf(error, "%s belongs to the cluster %s, but this process belongs to %s",
-                      fresh->path, fresh->identity.cluster, t->identity.cluster);
-        return false;
+        return CB_FAIL(error, "%s belongs to the cluster %s, but this process belongs to %s",
+                       fresh->path, fresh->identity.cluster, t->identity.cluster);
     }
     return true;
 }
@@ -420,8 +409,7 @@ bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *e
 {
     struct tls *fresh;
     if ((t == NULL) != (config->cert == NULL)) {
-        cb_buf_append_str(error, "turning TLS on or off needs a restart");
-        return false;
+        return CB_FAIL(error, "turning TLS on or off needs a restart");
     }
     if (t == NULL) {
         return tls_open(&fresh, config, TLS_ROLE_NONE, error);

@@ -46,20 +46,9 @@ uint32_t archive_seconds_until(uint64_t then_ns, uint64_t now_ns)
     return seconds < UINT32_MAX ? (uint32_t)seconds : UINT32_MAX;
 }
 
-bool archive_fail(struct cb_buf *error, const char *fmt, ...)
-{
-    char sentence[2 * PATH_MAX];
-    va_list ap;
-    va_start(ap, fmt);
-    (void)vsnprintf(sentence, sizeof(sentence), fmt, ap);
-    va_end(ap);
-    cb_buf_append_str(error, sentence);
-    return false;
-}
-
 bool archive_fail_errno(struct cb_buf *error, const char *verb, const char *path)
 {
-    return archive_fail(error, "cannot %s %s: %s", verb, path, strerror(errno));
+    return CB_FAIL(error, "cannot %s %s: %s", verb, path, strerror(errno));
 }
 
 bool archive_sync_dir(const char *path, struct cb_buf *error)
@@ -95,9 +84,8 @@ static const char *temporary_dir(void)
 bool archive_fail_temporary(struct cb_buf *error)
 {
     const char *cause = strerror(errno);
-    return archive_fail(error,
-                        "cannot use a temporary file in %s: %s; set TMPDIR to another directory",
-                        temporary_dir(), cause);
+    return CB_FAIL(error, "cannot use a temporary file in %s: %s; set TMPDIR to another directory",
+                   temporary_dir(), cause);
 }
 
 FILE *archive_temporary_file(struct cb_buf *error)

@@ -94,9 +94,7 @@ uint64_t archive_skip_ids(uint64_t id, uint64_t gap);
 /* Rounded up, so that nothing comes early; 0 when the time has passed. */
 uint32_t archive_seconds_until(uint64_t then_ns, uint64_t now_ns);
 
-/* Appends the sentence, and returns false. */
-bool archive_fail(struct cb_buf *error, const char *fmt, ...) CB_PRINTF(2, 3);
-/* The same with "cannot VERB PATH: " and the text of errno. */
+/* Appends "cannot VERB PATH: " and the text of errno, and returns false. */
 bool archive_fail_errno(struct cb_buf *error, const char *verb, const char *path);
 /* Makes the names in a directory durable. */
 bool archive_sync_dir(const char *path, struct cb_buf *error);

@@ -93,11 +93,11 @@ static bool write_part(struct file *f)
     struct cb_span plain = cb_buf_span(&f->plain);
     uLongf len = compressBound(plain.len);
     if (len > PART_MAX) {
-        return archive_fail(f->error, "too many tubes are paused for a backup; resume some");
+        return CB_FAIL(f->error, "too many tubes are paused for a backup; resume some");
     }
     uint8_t *p = cb_buf_reserve(&f->packed, 8 + len);
     if (compress2(p + 8, &len, plain.ptr, plain.len, Z_BEST_SPEED) != Z_OK) {
-        return archive_fail(f->error, "out of memory for compressing %s", f->name);
+        return CB_FAIL(f->error, "out of memory for compressing %s", f->name);
     }
     cb_store_le(p, len, 4);
     cb_store_le(p + 4, plain.len, 4);
@@ -233,10 +233,10 @@ void archive_file_omit_policies(struct archive_sink *s)
 
 static bool damaged(const struct file *f, const char *how)
 {
-    return archive_fail(f->error,
-                        "%s is corrupt in part %" PRIu64 ", bytes %" PRIu64 " to %" PRIu64
-                        ": %s; use another copy",
-                        f->name, f->part, f->part_at, f->at, how);
+    return CB_FAIL(f->error,
+                   "%s is corrupt in part %" PRIu64 ", bytes %" PRIu64 " to %" PRIu64
+                   ": %s; use another copy",
+                   f->name, f->part, f->part_at, f->at, how);
 }
 
 static bool read_bytes(struct file *f, uint8_t *out, size_t len)
@@ -256,16 +256,16 @@ static bool read_magic(struct file *f)
         return false;
     }
     if (memcmp(start, MAGIC, MAGIC_LEN) != 0) {
-        return archive_fail(f->error, "%s is not a coolbeans backup, or is corrupt in bytes 0 to 8",
-                            f->name);
+        return CB_FAIL(f->error, "%s is not a coolbeans backup, or is corrupt in bytes 0 to 8",
+                       f->name);
     }
     f->stated_version = cb_load_le(start + MAGIC_LEN, 4);
     cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
     return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_LEVEL_7) ||
-           archive_fail(f->error,
-                        "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12",
-                        f->name);
+           CB_FAIL(f->error,
+                   "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12",
+                   f->name);
 }
 
 static bool read_part(struct file *f, struct cb_reader *out)
@@ -351,10 +351,10 @@ static struct cb_span take_note(struct cb_reader *r, enum note kind)
 
 static bool unreadable(const struct file *f, const char *what)
 {
-    return archive_fail(f->error,
-                        "%s has %s that this release cannot read, in bytes %" PRIu64 " to %" PRIu64
-                        "; use the release that made the backup",
-                        f->name, what, f->part_at, f->at);
+    return CB_FAIL(f->error,
+                   "%s has %s that this release cannot read, in bytes %" PRIu64 " to %" PRIu64
+                   "; use the release that made the backup",
+                   f->name, what, f->part_at, f->at);
 }
 
 static bool give_policies(struct file *f, struct cb_span bytes, struct archive_sink *sink)
@@ -382,7 +382,7 @@ static bool read_end(struct file *f)
     if ((f->stated_version == VERSION_NEWER_POLICIES && f->level < LEVEL_OF_NEWER_POLICIES) ||
         (f->stated_version == VERSION_SCHEDULES && !f->has_schedules) ||
         (f->stated_version == VERSION_LEVEL_7 && f->level <= LEVEL_OF_NEWER_POLICIES)) {
-        return archive_fail(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
+        return CB_FAIL(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
     }
     return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");
 }

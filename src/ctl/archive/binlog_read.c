@@ -169,7 +169,7 @@ static bool replay(struct binlog *b, const char *path, struct cb_span file, bool
         b->ending = ENDING_NO_VERSION;
         cb_buf_printf(b->damage, "%s is corrupt at byte 0: the file is unreadable\n", path);
     } else {
-        return archive_fail(
+        return CB_FAIL(
             b->error,
             "%s has binlog version %" PRIu64
             ", and only %d can be read; the proxy's --migrate-from works with any beanstalkd",
@@ -224,9 +224,9 @@ static bool read_files(struct binlog *b, const char *dir)
     if (n < 0) {
         return archive_fail_errno(b->error, "read the directory", dir);
     }
-    bool ok = n > 0 ||
-              archive_fail(b->error,
-                           "%s has no files binlog.N; name the directory of beanstalkd's -b", dir);
+    bool ok =
+        n > 0 ||
+        CB_FAIL(b->error, "%s has no files binlog.N; name the directory of beanstalkd's -b", dir);
     b->files = cb_calloc((size_t)n + 1, sizeof(*b->files));
     uint64_t expected = n > 0 ? number_of(names[0]) : 0;
     for (int i = 0; i < n; i++) {
@@ -251,7 +251,7 @@ static bool lock(struct binlog *b, const char *dir)
     archive_path(path, "%s/lock", dir);
     b->lock = open(path, O_RDONLY | O_CLOEXEC);
     if (b->lock < 0 && errno == ENOTDIR) {
-        return archive_fail(
+        return CB_FAIL(
             b->error,
             "%s is not a binlog directory; to load a backup file, use 'coolbeans restore'", dir);
     }
@@ -259,10 +259,10 @@ static bool lock(struct binlog *b, const char *dir)
         return errno == ENOENT || archive_fail_errno(b->error, "open", path);
     }
     return fcntl(b->lock, F_SETLK, &(struct flock){.l_type = F_RDLCK}) == 0 ||
-           archive_fail(b->error,
-                        "a beanstalkd runs on %s, so its jobs would be done twice; stop it, or use "
-                        "the proxy's --migrate-from",
-                        dir);
+           CB_FAIL(b->error,
+                   "a beanstalkd runs on %s, so its jobs would be done twice; stop it, or use "
+                   "the proxy's --migrate-from",
+                   dir);
 }
 
 static void drop_broken_jobs(struct binlog *b)
@@ -331,8 +331,8 @@ give(const struct binlog *b, const struct living *l, uint64_t now_ns, struct arc
 {
     struct archive_job job;
     if (!decode(l, &job)) {
-        return archive_fail(b->error, "the binlog changed while it was read; stop the program "
-                                      "that writes to it, and try again");
+        return CB_FAIL(b->error, "the binlog changed while it was read; stop the program "
+                                 "that writes to it, and try again");
     }
     if (job.state == CB_STATE_DELAYED && job.due_ns <= now_ns) {
         job.state = CB_STATE_READY; /* the end of a delay leaves no record */

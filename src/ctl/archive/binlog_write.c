@@ -45,7 +45,7 @@ static bool make_room(const struct writer *w)
     }
     (void)closedir(d);
     return !is_used ||
-           archive_fail(w->error, "%s has a binlog already; name an empty directory", w->dir);
+           CB_FAIL(w->error, "%s has a binlog already; name an empty directory", w->dir);
 }
 
 /* A binlog does not store the next id. beanstalkd continues after the highest id of a full record,

@@ -16,12 +16,12 @@ bool scope_join(struct cb_span ns,
     *out = cb_namespace_join(ns, tube, text);
     return out->len > 0 ||
            (error != NULL &&
-            archive_fail(error,
-                         "the name of the tube %.*s has %zu bytes, but the namespace %.*s allows "
-                         "%zu; nothing was changed. Select other tubes with --tube, or use a "
-                         "namespace with a shorter name",
-                         (int)tube.len, (const char *)tube.ptr, tube.len, (int)ns.len,
-                         (const char *)ns.ptr, CB_TUBE_NAME_MAX - 1 - ns.len));
+            CB_FAIL(error,
+                    "the name of the tube %.*s has %zu bytes, but the namespace %.*s allows "
+                    "%zu; nothing was changed. Select other tubes with --tube, or use a "
+                    "namespace with a shorter name",
+                    (int)tube.len, (const char *)tube.ptr, tube.len, (int)ns.len,
+                    (const char *)ns.ptr, CB_TUBE_NAME_MAX - 1 - ns.len));
 }
 
 /* Returns the name that the next sink gets for a tube or a pattern; empty if it is left out. */

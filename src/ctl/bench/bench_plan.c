@@ -41,9 +41,8 @@ static bool name_tube(struct bench_plan *p, const char *name, uint64_t random, s
     size_t len = strlen(name);
     if (strncmp(name, BENCH_TUBE_PREFIX, strlen(BENCH_TUBE_PREFIX)) != 0 ||
         len > CB_TUBE_NAME_MAX - SUFFIX_LEN || !cb_tube_name_is_valid(cb_span_str(name))) {
-        cb_buf_printf(error, "--tube must be a valid tube name that begins with " BENCH_TUBE_PREFIX
-                             ", which protects the jobs of other tubes");
-        return false;
+        return CB_FAIL(error, "--tube must be a valid tube name that begins with " BENCH_TUBE_PREFIX
+                              ", which protects the jobs of other tubes");
     }
     memcpy(p->tube, name, len + 1);
     return true;
@@ -106,11 +105,10 @@ static bool add_silent(struct bench_plan *p, uint64_t connections, struct cb_buf
 {
     uint64_t busy = p->groups[0].count + p->groups[1].count;
     if (connections > 0 && connections < busy) {
-        cb_buf_printf(error,
-                      "--connections must be at least %" PRIu64
-                      ", the number of producers and consumers",
-                      busy);
-        return false;
+        return CB_FAIL(error,
+                       "--connections must be at least %" PRIu64
+                       ", the number of producers and consumers",
+                       busy);
     }
     p->groups[2] = (struct bench_group){
         .role = BENCH_SILENT, .count = (unsigned)(connections > busy ? connections - busy : 0)};
@@ -123,37 +121,31 @@ static bool check(const struct bench_plan *p,
                   struct cb_buf *error)
 {
     if (o->is_alone && !m->is_cycle) {
-        cb_buf_printf(error, "--alone works only with cycle");
-        return false;
+        return CB_FAIL(error, "--alone works only with cycle");
     }
     /* The last jobs of a fixed number may never fill a batch. */
     if (o->batch > 1 && (!m->is_cycle || o->is_alone || o->jobs > 0)) {
-        cb_buf_printf(error, "--batch works only with cycle, and not with --alone or --jobs");
-        return false;
+        return CB_FAIL(error, "--batch works only with cycle, and not with --alone or --jobs");
     }
     if (o->backlog > 0 && !m->is_cycle) {
-        cb_buf_printf(error, "--backlog works only with cycle");
-        return false;
+        return CB_FAIL(error, "--backlog works only with cycle");
     }
     /* Otherwise all consumers could wait for the rest of a batch. */
     if (o->backlog > 0 && o->backlog <= o->consumers * (o->batch - 1)) {
-        cb_buf_printf(error, "--backlog must exceed %" PRIu64 " for these --consumers and --batch",
-                      o->consumers * (o->batch - 1));
-        return false;
+        return CB_FAIL(error, "--backlog must exceed %" PRIu64 " for these --consumers and --batch",
+                       o->consumers * (o->batch - 1));
     }
     if (o->address != NULL && !bench_socket_is_valid(o->address)) {
-        cb_buf_printf(error,
-                      "--address takes HOST:PORT, a list of those separated by commas, "
-                      "or unix:/PATH, but not '%s'",
-                      o->address);
-        return false;
+        return CB_FAIL(error,
+                       "--address takes HOST:PORT, a list of those separated by commas, "
+                       "or unix:/PATH, but not '%s'",
+                       o->address);
     }
     if (p->groups[0].role != BENCH_CONSUMER && p->tubes > p->groups[0].count) {
-        cb_buf_printf(
+        return CB_FAIL(
             error,
             "--tubes must be at most the number of producers, %u: each producer uses one tube",
             p->groups[0].count);
-        return false;
     }
     return true;
 }

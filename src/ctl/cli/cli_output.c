@@ -60,9 +60,8 @@ bool cli_confirm(struct cli *cli, enum cli_prompt prompt, const char *question)
         return true;
     }
     if (!isatty(STDIN_FILENO)) {
-        cb_buf_append_str(&cli->error,
-                          "nothing was changed; to confirm without a terminal, add --yes");
-        return false;
+        return CB_FAIL(&cli->error,
+                       "nothing was changed; to confirm without a terminal, add --yes");
     }
     char reply[16];
     cli_flush(cli);
@@ -72,6 +71,5 @@ bool cli_confirm(struct cli *cli, enum cli_prompt prompt, const char *question)
          (prompt != CLI_ASK_STRICTLY && strcasecmp(reply, "y\n") == 0))) {
         return true;
     }
-    cb_buf_append_str(&cli->error, "nothing was changed");
-    return false;
+    return CB_FAIL(&cli->error, "nothing was changed");
 }

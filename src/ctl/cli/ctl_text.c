@@ -215,8 +215,7 @@ static bool is_not(const char *text, const char *what, struct cb_buf *error)
 {
     cb_buf_append_str(error, "'");
     ctl_text_preview(error, cb_span_str(text), 0, 60);
-    cb_buf_printf(error, "' is not %s", what);
-    return false;
+    return CB_FAIL(error, "' is not %s", what);
 }
 
 bool ctl_text_read_number(const char *text, const char *what, uint64_t *out, struct cb_buf *error)
@@ -278,9 +277,8 @@ bool ctl_text_check_namespace(const char *text, struct cb_buf *error)
         return true;
     }
     is_not(text, "a namespace's name", error);
-    cb_buf_printf(error, ": like a tube's, but without / and of at most %d bytes",
-                  CB_NAMESPACE_NAME_MAX);
-    return false;
+    return CB_FAIL(error, ": like a tube's, but without / and of at most %d bytes",
+                   CB_NAMESPACE_NAME_MAX);
 }
 
 /* ---- suggested commands ---- */

@@ -95,9 +95,8 @@ bool ctl_time_read(const char *text, bool is_end, uint64_t *ms, struct cb_buf *e
     } else {
         cb_buf_append_str(error, "invalid time '");
         ctl_text_preview(error, cb_span_str(text), 0, CTL_TYPED_MAX);
-        cb_buf_append_str(error,
-                          "'; give a duration such as 2h, or a time such as '2026-03-01 14:30'");
-        return false;
+        return CB_FAIL(error,
+                       "'; give a duration such as 2h, or a time such as '2026-03-01 14:30'");
     }
     return true;
 }

@@ -28,8 +28,7 @@ bool ctl_admin_apply_selected(struct ctl_leader *l,
     bool ok = ctl_leader_call(l, WIRE_ADMIN_APPLY, cb_buf_span(&request), &reply);
     cb_buf_fini(&request);
     if (ok && wire_replies_decode(replies, n, reply) != WIRE_OK) {
-        cb_buf_append_str(ctl_leader_error(l), "the leader's reply is invalid; upgrade this tool");
-        return false;
+        return CB_FAIL(ctl_leader_error(l), "the leader's reply is invalid; upgrade this tool");
     }
     return ok;
 }

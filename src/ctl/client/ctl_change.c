@@ -43,12 +43,11 @@ bool ctl_is_one_cluster(const struct ctl_status *s, struct cb_buf *error)
     for (unsigned i = 0; i < s->n_strangers; i++) {
         const struct ctl_member *m = &s->strangers[i];
         if (!m->is_member) {
-            cb_buf_printf(
+            return CB_FAIL(
                 error,
                 "the given nodes belong to more than one cluster; omit %s at %s, or the others. To "
                 "add %s to their cluster, see RECOVERY.md#two-clusters",
                 m->name, m->grpc, m->name);
-            return false;
         }
     }
     return true;

@@ -46,9 +46,9 @@ bool ctl_load_begin(struct ctl_leader *l,
                     struct ctl_source *out)
 {
     if (next_id > CB_ID_RAISED_MAX) {
-        return archive_fail(ctl_leader_error(l),
-                            "the job ids reach %" PRIu64 ", but a cluster accepts at most %" PRIu64,
-                            next_id - 1, CB_ID_RAISED_MAX - 1);
+        return CB_FAIL(ctl_leader_error(l),
+                       "the job ids reach %" PRIu64 ", but a cluster accepts at most %" PRIu64,
+                       next_id - 1, CB_ID_RAISED_MAX - 1);
     }
     const struct cb_command command = {.op = CB_OP_LOAD_BEGIN,
                                        .token = source,
@@ -61,11 +61,10 @@ bool ctl_load_begin(struct ctl_leader *l,
     }
     take_source(out, source, &reply);
     return reply.code != CB_REPLY_REFUSED ||
-           archive_fail(
-               ctl_leader_error(l),
-               "the cluster has %" PRIu64
-               " job%s already, possibly the same ones; to load these too, use --add or --tube",
-               reply.count, ctl_text_plural(reply.count));
+           CB_FAIL(ctl_leader_error(l),
+                   "the cluster has %" PRIu64
+                   " job%s already, possibly the same ones; to load these too, use --add or --tube",
+                   reply.count, ctl_text_plural(reply.count));
 }
 
 uint64_t ctl_load_export_source(uint64_t next_id)
@@ -76,13 +75,12 @@ uint64_t ctl_load_export_source(uint64_t next_id)
 static bool is_loaded(struct ctl_leader *l, const struct cb_reply *reply)
 {
     if (reply->code == CB_REPLY_FULL) {
-        return archive_fail(
-            ctl_leader_error(l),
-            "the cluster is full (OUT_OF_MEMORY); 'coolbeans status' names the cause");
+        return CB_FAIL(ctl_leader_error(l),
+                       "the cluster is full (OUT_OF_MEMORY); 'coolbeans status' names the cause");
     }
     return reply->code == CB_REPLY_DONE || reply->code == CB_REPLY_REPEATED ||
-           archive_fail(ctl_leader_error(l),
-                        "the cluster's record of this load has changed; run the command again");
+           CB_FAIL(ctl_leader_error(l),
+                   "the cluster's record of this load has changed; run the command again");
 }
 
 static struct cb_command command_of(const struct archive_job *job, uint64_t now_ns)

@@ -68,8 +68,7 @@ static bool take_lease(struct ctl_maintenance *m, const struct ctl_status *s, st
     m->renewed_ns = uv_hrtime();
     m->has_lease = true;
     if (!request(m, m->seconds, &lease, why)) {
-        cb_buf_append_str(why, "; the maintenance lease was not granted");
-        return false;
+        return CB_FAIL(why, "; the maintenance lease was not granted");
     }
     m->has_lease = lease.code == CB_REPLY_DONE;
     if (!m->has_lease) {

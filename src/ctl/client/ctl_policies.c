@@ -156,15 +156,12 @@ bool ctl_policies_change(struct ctl_leader *l, struct ctl_policy_change *c)
             return true;
         }
         if (reply.id == command.position) {
-            cb_buf_append_str(
+            return CB_FAIL(
                 ctl_leader_error(l),
                 "the leader refuses these policies; use the coolbeans tool of its release");
-            return false;
         }
     }
-    cb_buf_append_str(ctl_leader_error(l),
-                      "another program keeps changing the policies; try again");
-    return false;
+    return CB_FAIL(ctl_leader_error(l), "another program keeps changing the policies; try again");
 }
 
 void ctl_policy_change_fini(struct ctl_policy_change *c)

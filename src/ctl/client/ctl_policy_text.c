@@ -172,8 +172,7 @@ parse_value(enum cb_policy_key key, char *text, struct cb_policy_value *out, str
         return true;
     }
     refuse_value(key, text, error);
-    cb_buf_printf(error, "; give %s, or " OFF, expected[spec->syntax]);
-    return false;
+    return CB_FAIL(error, "; give %s, or " OFF, expected[spec->syntax]);
 }
 
 static const struct unit *largest_unit(uint64_t n, const struct unit *unit)
@@ -256,9 +255,7 @@ bool ctl_policy_check_pattern(const char *text, struct cb_buf *error)
         return true;
     }
     quote(error, cb_span_str(text));
-    cb_buf_append_str(error,
-                      " is not a pattern; give a tube's name, or the start of names and a *");
-    return false;
+    return CB_FAIL(error, " is not a pattern; give a tube's name, or the start of names and a *");
 }
 
 bool ctl_policy_parse_key(struct cb_span name, enum cb_policy_key *out, struct cb_buf *error)
@@ -281,8 +278,7 @@ bool ctl_policy_parse_key(struct cb_span name, enum cb_policy_key *out, struct c
     cb_buf_append_str(error, "unknown key ");
     quote(error, name);
     if (meant != NULL) {
-        cb_buf_printf(error, "; did you mean '%s'?", meant);
-        return false;
+        return CB_FAIL(error, "; did you mean '%s'?", meant);
     }
     for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
         cb_buf_printf(error, "%s %s", key == 0 ? "; the keys are" : ",", cb_policy_specs[key].name);
@@ -296,15 +292,13 @@ bool ctl_policy_parse_setting(char *text, struct cb_policy *p, struct cb_buf *er
     size_t len = strcspn(text, "=");
     if (text[len] == '\0') {
         quote(error, cb_span_str(text));
-        cb_buf_append_str(error, " is not KEY=VALUE");
-        return false;
+        return CB_FAIL(error, " is not KEY=VALUE");
     }
     if (!ctl_policy_parse_key(cb_span(text, len), &key, error)) {
         return false;
     }
     if (p->values[key].is_set) {
-        cb_buf_printf(error, "%s is given twice", cb_policy_specs[key].name);
-        return false;
+        return CB_FAIL(error, "%s is given twice", cb_policy_specs[key].name);
     }
     return parse_value(key, text + len + 1, &p->values[key], error);
 }
@@ -365,13 +359,11 @@ static bool parse_line(char *line, struct ctl_policy_draft *draft, struct cb_buf
     struct cb_policy *p = ctl_policy_draft_get(draft, cb_span_str(pattern));
     char *word = next_word(&line);
     if (draft->n == n_before || word == NULL) {
-        cb_buf_printf(error, "'%s' has %s", pattern,
-                      word == NULL ? "no KEY=VALUE" : "an earlier line; join the two");
-        return false;
+        return CB_FAIL(error, "'%s' has %s", pattern,
+                       word == NULL ? "no KEY=VALUE" : "an earlier line; join the two");
     }
     if (draft->n > CB_POLICIES_MAX) {
-        cb_buf_printf(error, "a cluster holds at most %d policies", CB_POLICIES_MAX);
-        return false;
+        return CB_FAIL(error, "a cluster holds at most %d policies", CB_POLICIES_MAX);
     }
     while (word != NULL && ctl_policy_parse_setting(word, p, error)) {
         word = next_word(&line);

@@ -97,10 +97,9 @@ bool ctl_proxy_name_tube(struct beanstalk *p,
     }
     beanstalk_stat(p, "namespace", of_listener, sizeof(of_listener));
     if (of_listener[0] == '\0' && !cb_namespace_enter(cb_span_str(ns), out)) {
-        cb_buf_printf(p->error,
-                      "the tube's name has more than %d bytes together with its namespace",
-                      CB_TUBE_NAME_MAX);
-        return false;
+        return CB_FAIL(p->error,
+                       "the tube's name has more than %d bytes together with its namespace",
+                       CB_TUBE_NAME_MAX);
     }
     return true;
 }

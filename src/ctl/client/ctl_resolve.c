@@ -37,8 +37,7 @@ static bool select_nodes(struct resolver *r, const char *list, const char *origi
 {
     r->origin = origin;
     if (!ctl_targets_add(&r->targets, list, &r->cli->error)) {
-        cb_buf_printf(&r->cli->error, " (from %s)", origin);
-        return false;
+        return CB_FAIL(&r->cli->error, " (from %s)", origin);
     }
     return true;
 }
@@ -49,8 +48,7 @@ static bool select_dev(struct resolver *r, const char *dir)
     r->is_dev = true;
     r->identity.kind = CTL_IDENTITY_NONE; /* a dev cluster never uses TLS */
     if (ok && (r->dev.n_nodes == 0 || r->dev.n_proxies == 0)) {
-        cb_buf_printf(&r->cli->error, "%s/cluster.json lists no node or no proxy", dir);
-        return false;
+        return CB_FAIL(&r->cli->error, "%s/cluster.json lists no node or no proxy", dir);
     }
     for (unsigned i = 0; ok && i < r->dev.n_nodes; i++) {
         ok = select_nodes(r, r->dev.nodes[i].grpc, r->dev.dir);
@@ -129,9 +127,8 @@ static bool select_on_this_host(struct resolver *r, const char *dev_dir)
         }
         return n_served == 1 ? select_served(r, served_dir) : select_dev(r, dev_dir);
     }
-    cb_buf_append_str(error, ". No cluster was found: select one with --proxy or --nodes, or start "
-                             "one with 'coolbeans dev'");
-    return false;
+    return CB_FAIL(error, ". No cluster was found: select one with --proxy or --nodes, or start "
+                          "one with 'coolbeans dev'");
 }
 
 static bool select_cluster(struct resolver *r)
@@ -225,11 +222,10 @@ static bool check_nodes_of_proxy(struct resolver *r)
         return false;
     }
     if (t->cluster != 0 && of_proxy != 0 && t->cluster != of_proxy) {
-        cb_buf_printf(&r->cli->error,
-                      "the proxy at %s belongs to cluster %016" PRIx64 ", but its nodes belong to "
-                      "cluster %016" PRIx64 " now; select them with --nodes",
-                      t->proxy, of_proxy, t->cluster);
-        return false;
+        return CB_FAIL(&r->cli->error,
+                       "the proxy at %s belongs to cluster %016" PRIx64 ", but its nodes belong to "
+                       "cluster %016" PRIx64 " now; select them with --nodes",
+                       t->proxy, of_proxy, t->cluster);
     }
     t->cluster = of_proxy != 0 ? of_proxy : t->cluster;
     return true;
@@ -246,9 +242,8 @@ static bool try_proxy(struct resolver *r, const char *address, struct cb_buf *er
     }
     bool has_ids = t->cluster != 0 && found.cluster != 0;
     if (has_ids ? t->cluster != found.cluster : !ctl_targets_overlap(t, &found)) {
-        cb_buf_printf(error, "the proxy at %s %s to another cluster", address,
-                      has_ids ? "belongs" : "uses other nodes and may belong");
-        return false;
+        return CB_FAIL(error, "the proxy at %s %s to another cluster", address,
+                       has_ids ? "belongs" : "uses other nodes and may belong");
     }
     memcpy(t->proxy, found.proxy, sizeof(t->proxy));
     t->cluster = t->cluster != 0 ? t->cluster : found.cluster;
@@ -287,11 +282,10 @@ static bool find_proxy(struct resolver *r)
         cb_buf_clear(&cli->error);
         return true;
     }
-    cb_buf_printf(
+    return CB_FAIL(
         &cli->error,
         ". The cluster was selected by %s; start one of its proxies, or name one with --proxy",
         r->origin);
-    return false;
 }
 
 /* ---- namespaces ---- */
@@ -305,11 +299,11 @@ static bool take_namespace_of_identity(struct resolver *r)
         return true;
     }
     if (cli->command->scope != CLI_SCOPED || (cli->ns != NULL && strcmp(cli->ns, ns) != 0)) {
-        cb_buf_printf(&cli->error,
-                      "%s is limited to the jobs, policies and schedules of the namespace %s; name "
-                      "an operator's certificate in " CTL_IDENTITY_VARIABLE,
-                      r->identity.path.text, ns);
-        return false;
+        return CB_FAIL(
+            &cli->error,
+            "%s is limited to the jobs, policies and schedules of the namespace %s; name "
+            "an operator's certificate in " CTL_IDENTITY_VARIABLE,
+            r->identity.path.text, ns);
     }
     (void)snprintf(r->ns, sizeof(r->ns), "%s", ns);
     cli->ns = r->targets.ns = r->ns;
@@ -394,11 +388,10 @@ static bool load_identity(struct resolver *r)
 {
     const struct cli_command *c = r->cli->command;
     if ((c->needs & CLI_NODES) != 0 && r->targets.n == 0) {
-        cb_buf_printf(&r->cli->error,
-                      "the listener at %s does not name the nodes; add --nodes, or name a bundle "
-                      "in " CTL_IDENTITY_VARIABLE,
-                      r->targets.proxy);
-        return false;
+        return CB_FAIL(&r->cli->error,
+                       "the listener at %s does not name the nodes; add --nodes, or name a bundle "
+                       "in " CTL_IDENTITY_VARIABLE,
+                       r->targets.proxy);
     }
     if ((c->needs & CLI_NODES) != 0) {
         return ctl_installed_use(&r->identity, &r->cli->error);

@@ -6,18 +6,16 @@ static bool add_target(struct ctl_targets *t, const char *text, size_t len, stru
 {
     struct cb_addr a;
     if (t->n == CB_CLUSTER_NODES_MAX || len >= CB_ADDRESS_MAX) {
-        cb_buf_printf(error, "expected at most %d node addresses, each HOST:PORT",
-                      CB_CLUSTER_NODES_MAX);
-        return false;
+        return CB_FAIL(error, "expected at most %d node addresses, each HOST:PORT",
+                       CB_CLUSTER_NODES_MAX);
     }
     char *out = t->text[t->n];
     memcpy(out, text, len);
     out[len] = '\0';
     enum cb_addr_result r = cb_addr_parse(&a, out);
     if (r != CB_ADDR_OK || a.port == 0) {
-        cb_buf_printf(error, "invalid node address '%s': %s", out,
-                      r != CB_ADDR_OK ? cb_addr_strerror(r) : "a port is needed");
-        return false;
+        return CB_FAIL(error, "invalid node address '%s': %s", out,
+                       r != CB_ADDR_OK ? cb_addr_strerror(r) : "a port is needed");
     }
     t->v[t->n++] = out;
     return true;

@@ -67,11 +67,10 @@ bool ctl_older_check_quorum(const struct ctl_status *s, const char *name, struct
     if (down == 0 || voters - down > voters / 2) {
         return true;
     }
-    cb_buf_printf(
+    return CB_FAIL(
         error,
         "without %s the cluster would lose quorum: first restart or remove a member that is down",
         name);
-    return false;
 }
 
 bool ctl_older_take_slot(struct ctl_maintenance *m, const struct ctl_status *s, struct cb_buf *why)
@@ -97,8 +96,7 @@ bool ctl_older_take_slot(struct ctl_maintenance *m, const struct ctl_status *s, 
     uint64_t into_ms = members < 3 ? 0 : (now_ms + round_ms - rank * SLOT_MS) % round_ms;
     m->slots_ns = round_ms * CB_NS_PER_MS;
     if (into_ms >= SLOT_OPEN_MS) {
-        cb_buf_printf(why, "this member's turn begins within %" PRIu64 " s", round_ms / 1000);
-        return false;
+        return CB_FAIL(why, "this member's turn begins within %" PRIu64 " s", round_ms / 1000);
     }
     m->valid_ns = uv_hrtime() + (SLOT_VALID_MS - into_ms) * CB_NS_PER_MS;
     return true;

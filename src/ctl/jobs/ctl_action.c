@@ -168,10 +168,9 @@ static bool check_updates(struct ctl_action *a, struct ctl_queue *q, size_t n)
 static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_selection *s)
 {
     if (s->state == CB_STATE_RESERVED && a->op == CB_OP_JOB_DELETE) {
-        cb_buf_append_str(
+        return CB_FAIL(
             q->error,
             "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
-        return false;
     }
     if (a->op == CB_OP_JOB_DELETE && ctl_filter_needs_bodies(&s->filter)) {
         return check_updates(a, q, 0);

@@ -18,8 +18,7 @@ static bool read_job(struct ctl_queue *q, uint64_t id, bool with_body, struct ct
     q->is_missing =
         q->job.n_jobs == 0 || (with_body && q->job.jobs[0].body.len < q->job.jobs[0].size);
     if (q->is_missing) {
-        cb_buf_printf(q->error, CTL_NO_JOB, id);
-        return false;
+        return CB_FAIL(q->error, CTL_NO_JOB, id);
     }
     const struct wire_job_row *row = &q->job.jobs[0];
     (void)snprintf(out->tube, sizeof(out->tube), "%.*s", CTL_TEXT(row->tube));
@@ -74,8 +73,7 @@ pause_tube(struct ctl_queue *q, const char *tube, uint32_t seconds, const char *
     *warning = found.n == 0 ? CTL_PAUSE_WARNING : NULL;
     ctl_tubes_fini(&found);
     if (ok && reply.code != CB_REPLY_DONE) {
-        cb_buf_printf(q->error, CTL_PAUSE_IS_FULL, tube);
-        return false;
+        return CB_FAIL(q->error, CTL_PAUSE_IS_FULL, tube);
     }
     return ok;
 }

@@ -17,8 +17,7 @@ static bool ask_of_job(struct ctl_queue *q, const char *command, uint64_t id, co
     }
     q->is_missing = beanstalk_said(&q->proxy, "NOT_FOUND");
     if (q->is_missing) {
-        cb_buf_printf(q->error, CTL_NO_JOB, id);
-        return false;
+        return CB_FAIL(q->error, CTL_NO_JOB, id);
     }
     return beanstalk_expect(&q->proxy, reply);
 }
@@ -149,8 +148,7 @@ static bool use(struct ctl_queue *q, const char *tube)
 static bool expect_of_tube(struct ctl_queue *q, const char *tube, const char *reply)
 {
     if (beanstalk_said(&q->proxy, "NOT_FOUND")) {
-        cb_buf_printf(q->error, CTL_NO_TUBE, tube);
-        return false;
+        return CB_FAIL(q->error, CTL_NO_TUBE, tube);
     }
     return beanstalk_expect(&q->proxy, reply);
 }
@@ -176,8 +174,7 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
     cb_buf_fini(&put);
     for (size_t i = 0; ok && i < sizeof(refusals) / sizeof(refusals[0]); i++) {
         if (beanstalk_said(&q->proxy, refusals[i].reply)) {
-            cb_buf_printf(q->error, "the job was refused: %s", refusals[i].why);
-            return false;
+            return CB_FAIL(q->error, "the job was refused: %s", refusals[i].why);
         }
     }
     job->id = beanstalk_number(&q->proxy);
@@ -222,10 +219,9 @@ static bool kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uin
             return kick_buried_by_id(q, n);
         }
         if (buried > 0) {
-            cb_buf_printf(q->error,
-                          "%s has buried jobs, which a kick takes first; kick or clear those",
-                          tube);
-            return false;
+            return CB_FAIL(q->error,
+                           "%s has buried jobs, which a kick takes first; kick or clear those",
+                           tube);
         }
         if (!beanstalk_ask(p, "kick %" PRIu64, *n)) {
             return false;
@@ -274,8 +270,7 @@ pause_tube(struct ctl_queue *q, const char *tube, uint32_t seconds, const char *
         return false;
     }
     if (beanstalk_said(p, "OUT_OF_MEMORY")) {
-        cb_buf_printf(q->error, CTL_PAUSE_IS_FULL, tube);
-        return false;
+        return CB_FAIL(q->error, CTL_PAUSE_IS_FULL, tube);
     }
     if (!ctl_queue_is_unsupported(q)) {
         return beanstalk_expect(p, "PAUSED");

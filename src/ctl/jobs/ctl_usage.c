@@ -19,10 +19,9 @@ bool ctl_usage_read(struct ctl_leader *l, const char *only, struct wire_namespac
     bool ok = ctl_leader_call_optional(l, WIRE_JOBS_LIST_NAMESPACES, cb_buf_span(&request), &reply);
     cb_buf_fini(&request);
     if (ok && wire_namespace_page_decode(out, reply) != WIRE_OK) {
-        cb_buf_append_str(
+        return CB_FAIL(
             ctl_leader_error(l),
             "cannot read the leader's namespaces; use the coolbeans tool of its release");
-        return false;
     }
     return ok;
 }

@@ -38,10 +38,9 @@ bool ctl_args_init(struct ctl_args *a, const char *program, struct cb_buf *error
     char path[PATH_MAX];
     *a = (struct ctl_args){0};
     if (!find_beside_self(path, program)) {
-        cb_buf_printf(error,
-                      "%s is not in this program's directory: build or install all of coolbeans",
-                      program);
-        return false;
+        return CB_FAIL(error,
+                       "%s is not in this program's directory: build or install all of coolbeans",
+                       program);
     }
     ctl_args_add(a, path);
     return true;

@@ -39,8 +39,7 @@ bool ctl_make_dir(const char *dir, struct cb_buf *error)
 {
     char path[PATH_MAX];
     if ((size_t)snprintf(path, sizeof(path), "%s", dir) >= sizeof(path)) {
-        cb_buf_printf(error, "the path %s is too long", dir);
-        return false;
+        return CB_FAIL(error, "the path %s is too long", dir);
     }
     for (char *p = path + 1;; p++) {
         bool is_end = *p == '\0';
@@ -49,8 +48,7 @@ bool ctl_make_dir(const char *dir, struct cb_buf *error)
         }
         *p = '\0';
         if ((errno = cb_file_make_dir(path, 0700)) != 0) {
-            cb_buf_printf(error, "cannot create the directory %s: %s", path, strerror(errno));
-            return false;
+            return CB_FAIL(error, "cannot create the directory %s: %s", path, strerror(errno));
         }
         if (is_end) {
             return true;
@@ -170,12 +168,11 @@ static bool resolve_dirs(struct ctl_cluster *c, struct cb_buf *error)
     (void)snprintf(was.dir, sizeof(was.dir), "%.*s", (int)(end - was.nodes[0].dir),
                    was.nodes[0].dir); /* it was read into as much */
     if (ctl_cluster_is_running(&was)) {
-        cb_buf_printf(
+        return CB_FAIL(
             error,
             "%s is a copy of %s, whose cluster is running on the same ports; stop it first "
             "('coolbeans dev stop --dir %s'), or start a new one in another directory",
             c->dir, was.dir, was.dir);
-        return false;
     }
     return true;
 }
@@ -185,9 +182,8 @@ bool ctl_cluster_load(struct ctl_cluster *c, const char *dir, struct cb_buf *err
     char path[PATH_MAX];
     memset(c, 0, sizeof(*c));
     if (!path_in(path, dir, "cluster.json") || access(path, F_OK) != 0) {
-        cb_buf_printf(error, "there is no cluster in %s: start one with 'coolbeans dev --dir %s'",
-                      dir, dir);
-        return false;
+        return CB_FAIL(error, "there is no cluster in %s: start one with 'coolbeans dev --dir %s'",
+                       dir, dir);
     }
     json_error_t why;
     json_t *root = json_load_file(path, 0, &why);

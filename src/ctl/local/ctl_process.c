@@ -215,8 +215,7 @@ prepare(const struct ctl_cluster *c, struct ctl_daemon *d, const int gate[2], st
     (void)unlink(ready); /* the daemon writes it anew once it listens */
     int log = open(log_file, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     if (log < 0) {
-        cb_buf_printf(error, "cannot write %s: %s", log_file, strerror(errno));
-        return false;
+        return CB_FAIL(error, "cannot write %s: %s", log_file, strerror(errno));
     }
     struct ctl_args a;
     if (!ctl_args_init(&a, d->is_proxy ? "coolbeans-proxy" : "coolbeans-node", error)) {
@@ -235,8 +234,7 @@ prepare(const struct ctl_cluster *c, struct ctl_daemon *d, const int gate[2], st
     (void)close(log); /* the child has its own */
     ctl_args_fini(&a);
     if (pid < 0) {
-        cb_buf_printf(error, "cannot start %s: %s", d->name, strerror(why));
-        return false;
+        return CB_FAIL(error, "cannot start %s: %s", d->name, strerror(why));
     }
     d->pid = pid;
     return true;

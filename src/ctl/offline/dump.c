@@ -69,11 +69,10 @@ static bool begin(struct dump *d)
 static bool unsound(const struct dump *d)
 {
     if (jsm_level(d->machine) > JSM_LEVEL_MAX) {
-        return archive_fail(d->error,
-                            "the cluster is newer than this tool; use the tool of its release");
+        return CB_FAIL(d->error,
+                       "the cluster is newer than this tool; use the tool of its release");
     }
-    return archive_fail(d->error,
-                        "the node's state is inconsistent; try another node with --member");
+    return CB_FAIL(d->error, "the node's state is inconsistent; try another node with --member");
 }
 
 static bool take(struct dump *d, struct cb_span key, struct cb_span value)
@@ -121,7 +120,7 @@ bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last)
         }
     }
     if (result != (is_last ? STORE_NOT_FOUND : STORE_MORE)) {
-        return archive_fail(d->error, "the node sent invalid data: %s; try again", err.text);
+        return CB_FAIL(d->error, "the node sent invalid data: %s; try again", err.text);
     }
     return !is_last || finish(d);
 }

@@ -28,9 +28,9 @@ list_jobs(struct pages *p, const struct proposer_reading *reading, struct cb_spa
     struct jobs_page page = {0};
     CB_ASSERT(wire_job_query_decode(&q, request) == WIRE_OK);
     if (q.order == WIRE_ORDER_PRIORITY && q.from > WIRE_RANK_MAX) {
-        return archive_fail(p->error,
-                            "only the first %d jobs are sorted by priority; try --priority-below",
-                            WIRE_RANK_MAX);
+        return CB_FAIL(p->error,
+                       "only the first %d jobs are sorted by priority; try --priority-below",
+                       WIRE_RANK_MAX);
     }
     CB_ASSERT(jobs_page_fill(&page, reading, &q)); /* a seeded machine has no work left over */
     wire_job_page_encode(&page.rows, &p->reply);

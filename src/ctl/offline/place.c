@@ -90,10 +90,10 @@ static bool lock(const struct place *p)
     }
     return errno != EWOULDBLOCK
                ? archive_fail_errno(p->error, "lock", p->dir)
-               : archive_fail(p->error,
-                              "%s is in use by another command; nothing was changed. Wait until "
-                              "that command has finished",
-                              p->dir);
+               : CB_FAIL(p->error,
+                         "%s is in use by another command; nothing was changed. Wait until "
+                         "that command has finished",
+                         p->dir);
 }
 
 bool place_open(struct place *p, const char *dir, struct cb_buf *error)
@@ -115,11 +115,11 @@ bool place_open(struct place *p, const char *dir, struct cb_buf *error)
 bool place_check_empty(const struct place *p)
 {
     return (!has(p->dir, "state") && !has(p->dir, "raft")) ||
-           archive_fail(p->error,
-                        "%s holds a node's data already; nothing was changed. If this command "
-                        "wrote it earlier, start the node. Otherwise stop that node and run "
-                        "'coolbeans set-aside', or name another directory",
-                        p->dir);
+           CB_FAIL(p->error,
+                   "%s holds a node's data already; nothing was changed. If this command "
+                   "wrote it earlier, start the node. Otherwise stop that node and run "
+                   "'coolbeans set-aside', or name another directory",
+                   p->dir);
 }
 
 bool place_begin(const struct place *p)

@@ -10,7 +10,7 @@ static bool move(const struct survivor *s, const char *address, struct cb_buf *e
     char grpc[CB_ADDRESS_MAX];
     char raft[CB_ADDRESS_MAX];
     if (!roster_addresses(address, grpc, raft)) {
-        return archive_fail(error, "\"%s\" is not HOST:PORT with a port from 1 to 65534", address);
+        return CB_FAIL(error, "\"%s\" is not HOST:PORT with a port from 1 to 65534", address);
     }
     if (strcmp(self->grpc, grpc) != 0) {
         const struct identity_config config = {.name = self->name,
@@ -28,9 +28,9 @@ static bool move(const struct survivor *s, const char *address, struct cb_buf *e
         identity_set_roster(&me, &moved);
         identity_load(&me, &config); /* a full disk is only a warning there */
         if (!roster_equal(&me.roster, &moved)) {
-            return archive_fail(
-                error, "cannot store the address %s in %s: the disk is full; free some space",
-                address, s->dir.path);
+            return CB_FAIL(error,
+                           "cannot store the address %s in %s: the disk is full; free some space",
+                           address, s->dir.path);
         }
     }
     return true;
@@ -44,10 +44,10 @@ bool readdress_only_member(
     bool ok = survivor_open(&s, dir, error);
     *members = s.roster.n;
     if (ok && strcmp(s.dir.owner.node, name) != 0) {
-        ok = archive_fail(error,
-                          "%s belongs to the member %s, not %s. A member cannot be renamed; use "
-                          "--name %s, and the same name in --cluster",
-                          dir, s.dir.owner.node, name, s.dir.owner.node);
+        ok = CB_FAIL(error,
+                     "%s belongs to the member %s, not %s. A member cannot be renamed; use "
+                     "--name %s, and the same name in --cluster",
+                     dir, s.dir.owner.node, name, s.dir.owner.node);
     }
     ok = ok && (s.roster.n > 1 || move(&s, address, error));
     survivor_close(&s);

@@ -275,8 +275,8 @@ static void note_log_losses(struct salvage *v, size_t from)
 static bool check_level(const struct salvage *v)
 {
     return jsm_level(v->survivor->machine) <= JSM_LEVEL_MAX ||
-           archive_fail(v->error, "a later release wrote %s; use the tool of release %s",
-                        v->survivor->dir.path, jsm_level_version(v->survivor->machine));
+           CB_FAIL(v->error, "a later release wrote %s; use the tool of release %s",
+                   v->survivor->dir.path, jsm_level_version(v->survivor->machine));
 }
 
 static void forget_state(struct salvage *v)
@@ -389,8 +389,8 @@ static bool find_identity(struct salvage *v, const struct replica_remains *log, 
     }
     cb_buf_fini(&value);
     if (self == NULL && name[0] == '\0') {
-        return archive_fail(v->error, "%s has lost the node's name; give --as NAME=HOST:PORT",
-                            s->dir.path);
+        return CB_FAIL(v->error, "%s has lost the node's name; give --as NAME=HOST:PORT",
+                       s->dir.path);
     }
     if (self == NULL) {
         salvage_note(v, "corrupt: the membership list; check yourself that no other member runs");
@@ -413,14 +413,14 @@ static bool read_directory(struct salvage *v, const char *dir, const char *name)
     datadir_path(dir, "state", state);
     datadir_path(dir, "raft", raft);
     if (access(state, F_OK) != 0 && access(raft, F_OK) != 0) {
-        return archive_fail(v->error, SURVIVOR_NO_DATA, dir);
+        return CB_FAIL(v->error, SURVIVOR_NO_DATA, dir);
     }
     if (store_salvage_open(state, on_fault, v, &v->store, &err) != STORE_OK) {
-        return archive_fail(v->error, "%s", err.text);
+        return CB_FAIL(v->error, "%s", err.text);
     }
     v->stored = store_salvage_remains(v->store);
     if (!replica_offline_salvage(raft, v->stored->meta.appended_index, &v->log, &members, why)) {
-        return archive_fail(v->error, "cannot read the log in %s: %s", raft, why);
+        return CB_FAIL(v->error, "cannot read the log in %s: %s", raft, why);
     }
     if (members.is_corrupt) {
         salvage_note(v, "corrupt: the log in %s: %s", raft, why);
@@ -462,10 +462,10 @@ bool salvage_read(struct salvage *v, struct archive_sink *sink)
             uint8_t key[JSM_BODY_KEY_SIZE];
             jsm_body_key(job.id, key);
             ok = store_salvage_read(v->store, cb_span(key, sizeof(key)), &body) ||
-                 archive_fail(v->error,
-                              "the body of job %" PRIu64 " could be read once but not again; copy "
-                              "%s to a healthy disk, and salvage the copy",
-                              job.id, v->survivor->dir.path);
+                 CB_FAIL(v->error,
+                         "the body of job %" PRIu64 " could be read once but not again; copy "
+                         "%s to a healthy disk, and salvage the copy",
+                         job.id, v->survivor->dir.path);
             job.body = cb_buf_span(&body);
         }
         ok = ok && sink->job(sink, &job);

@@ -57,8 +57,8 @@ static bool commit(struct seed *s)
     store_commit(s->dir.store, batch, &meta);
     while (store_pending_bytes(s->dir.store) > 0) {
         if (store_is_full(s->dir.store)) {
-            return archive_fail(s->error, "the disk of %s is full; free disk space, and try again",
-                                s->config.dir);
+            return CB_FAIL(s->error, "the disk of %s is full; free disk space, and try again",
+                           s->config.dir);
         }
         (void)usleep(POLL_US);
     }
@@ -125,7 +125,7 @@ static bool write_log(const struct seed *s)
     return make_dir(folder, s->error) &&
            (replica_offline_found(folder, &member, (struct replica_mark){MACHINE_INDEX, TERM},
                                   why) ||
-            archive_fail(s->error, "%s: %s", folder, why));
+            CB_FAIL(s->error, "%s: %s", folder, why));
 }
 
 /* ---- into place ---- */
@@ -162,8 +162,8 @@ static bool prepare(struct seed *s)
     struct cb_span name = cb_span(c->member, strspn(c->member, CB_NODE_NAME_CHARS));
     if (c->member[name.len] != '=' || !roster_add(&s->roster, identity_id_of(cb_random()), name,
                                                   cb_span_str(c->member + name.len + 1))) {
-        return archive_fail(
-            s->error, "--as: \"%s\" is not NAME=HOST:PORT, a node and its gRPC address", c->member);
+        return CB_FAIL(s->error, "--as: \"%s\" is not NAME=HOST:PORT, a node and its gRPC address",
+                       c->member);
     }
     if (c->place == NULL) {
         if (!make_dir(c->dir, s->error) || !place_open(&s->own_place, c->dir, s->error)) {

@@ -24,12 +24,12 @@ static bool load_state(struct survivor *s, struct cb_buf *error)
     struct store_meta meta;
     enum store_result r = store_load(s->dir.store, load_record, s->machine, &meta, &err);
     if (r != STORE_OK && r != STORE_STOPPED) {
-        return archive_fail(error, "%s" ADVICE, err.text);
+        return CB_FAIL(error, "%s" ADVICE, err.text);
     }
     if (r != STORE_OK || (meta.index > 0 && (jsm_load_done(s->machine) != JSM_LOAD_OK ||
                                              jsm_state_digest(s->machine) != meta.state_digest))) {
-        return archive_fail(error, "the state in %s is corrupt, or a later release wrote it" ADVICE,
-                            s->dir.path);
+        return CB_FAIL(error, "the state in %s is corrupt, or a later release wrote it" ADVICE,
+                       s->dir.path);
     }
     s->wall_ns = meta.wall_ns;
     s->last_index = meta.index;
@@ -103,16 +103,15 @@ bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
     datadir_path(dir, "state", path);
     if (!datadir_is_unfinished(dir) && store_lmdb_identity(path, &owner, &err) == STORE_NOT_FOUND) {
         datadir_path(dir, "raft", path);
-        return access(path, F_OK) == 0
-                   ? archive_fail(error, "%s/state/identity is missing" ADVICE, dir)
-                   : archive_fail(error, SURVIVOR_NO_DATA, dir);
+        return access(path, F_OK) == 0 ? CB_FAIL(error, "%s/state/identity is missing" ADVICE, dir)
+                                       : CB_FAIL(error, SURVIVOR_NO_DATA, dir);
     }
     enum replaced_kind replaced = replaced_kind_of(dir);
     if (replaced == REPLACED_NOT_YET) {
-        return archive_fail(error,
-                            "the database in %s has another hard link, so its node may still use "
-                            "it. Retry when the state transfer has finished",
-                            dir);
+        return CB_FAIL(error,
+                       "the database in %s has another hard link, so its node may still use "
+                       "it. Retry when the state transfer has finished",
+                       dir);
     }
     datadir_open(&s->dir, dir, "", NULL, NULL);
     s->cluster = s->dir.cluster;
@@ -125,8 +124,8 @@ bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
     const struct replica_mark applied = {s->last_index, s->last_term};
     if (replaced == REPLACED_NO &&
         !replica_offline_read(path, applied, meta.appended_index, survivor_replay, s, &log, why)) {
-        return archive_fail(error, "cannot read the log in %s: %s%s", path, why,
-                            log.is_corrupt ? ADVICE : "");
+        return CB_FAIL(error, "cannot read the log in %s: %s%s", path, why,
+                       log.is_corrupt ? ADVICE : "");
     }
     if (log.last.index > s->last_index) { /* a fetched state may be ahead of the log */
         s->last_index = log.last.index;
@@ -187,7 +186,7 @@ static bool fetch_body(const struct survivor *s,
     cb_buf_clear(body);
     bool ok = store_read(s->dir.store, cb_span(key, sizeof(key)), body, &err) == STORE_OK;
     job->body = cb_buf_span(body);
-    return ok || archive_fail(error, "%s" ADVICE, err.text);
+    return ok || CB_FAIL(error, "%s" ADVICE, err.text);
 }
 
 bool survivor_read(const struct survivor *s,

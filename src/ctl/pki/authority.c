@@ -22,11 +22,10 @@
 static bool take_name(char out[static TLS_NAME_MAX], struct cb_span name, struct cb_buf *error)
 {
     if (!tls_name_is_valid(name)) {
-        cb_buf_printf(error,
-                      "'%.*s' is not a valid name; use up to %d letters, digits, and after the "
-                      "first also '.', '-' or '_'",
-                      (int)name.len, (const char *)name.ptr, TLS_NAME_MAX - 1);
-        return false;
+        return CB_FAIL(error,
+                       "'%.*s' is not a valid name; use up to %d letters, digits, and after the "
+                       "first also '.', '-' or '_'",
+                       (int)name.len, (const char *)name.ptr, TLS_NAME_MAX - 1);
     }
     memcpy(out, name.ptr, name.len);
     out[name.len] = '\0';
@@ -53,11 +52,10 @@ static bool parse_node(struct holder *h, const char *text, struct cb_buf *error)
         (cb_addr_from_host(at, equals + 1, NODE_PORT) != CB_ADDR_OK &&
          cb_addr_parse(at, equals + 1) != CB_ADDR_OK) ||
         at->port == 0 || at->port > UINT16_MAX - 2 || cb_addr_is_wildcard(at)) {
-        cb_buf_printf(
+        return CB_FAIL(
             error,
             "'%s': a node is NAME=HOST or NAME=HOST:PORT, with the address that other hosts use",
             text);
-        return false;
     }
     return take_name(h->name, cb_span(text, (size_t)(equals - text)), error);
 }
@@ -83,8 +81,7 @@ static const struct holder *store(struct authority *a, const struct holder *h)
 
 static bool refuse_revoked(const struct holder *h, struct cb_buf *error)
 {
-    cb_buf_printf(error, "%s is revoked: create a bundle with another name", h->name);
-    return false;
+    return CB_FAIL(error, "%s is revoked: create a bundle with another name", h->name);
 }
 
 const struct holder *authority_add(struct authority *a,
@@ -154,8 +151,7 @@ static bool lock(const struct authority *a, struct cb_buf *error)
 {
     int fd = open(a->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX) != 0) {
-        cb_buf_printf(error, "cannot open %s: %s", a->dir, strerror(errno));
-        return false;
+        return CB_FAIL(error, "cannot open %s: %s", a->dir, strerror(errno));
     }
     return true;
 }
@@ -163,16 +159,14 @@ static bool lock(const struct authority *a, struct cb_buf *error)
 bool authority_create(struct authority *a, struct cb_buf *error)
 {
     if ((errno = cb_file_make_dir(a->dir, 0700)) != 0) {
-        cb_buf_printf(error, "cannot create %s: %s", a->dir, strerror(errno));
-        return false;
+        return CB_FAIL(error, "cannot create %s: %s", a->dir, strerror(errno));
     }
     if (!lock(a, error)) {
         return false;
     }
     if (files_exist(files_path("%s/ca.key", a->dir).text)) {
-        cb_buf_printf(error, "%s has a CA already: see 'coolbeans cluster bundle', or give --dir",
-                      a->dir);
-        return false;
+        return CB_FAIL(error, "%s has a CA already: see 'coolbeans cluster bundle', or give --dir",
+                       a->dir);
     }
     tls_issue_ca(a->cluster, lasting(AUTHORITY_DAYS), &a->ca);
     return true;
@@ -206,10 +200,9 @@ static bool take_line(struct authority *a, const struct cb_config_text *t, struc
             return authority_revoke(a, t->value, error);
         }
     }
-    cb_buf_append_str(
+    return CB_FAIL(
         error,
         "expected cluster, node, proxy, operator, team, viewer or revoked, then '=' and a name");
-    return false;
 }
 
 static bool parse_holders(struct authority *a, char *text, struct cb_buf *error)
@@ -217,13 +210,11 @@ static bool parse_holders(struct authority *a, char *text, struct cb_buf *error)
     struct cb_config_text t;
     for (cb_config_text_init(&t, text); cb_config_text_next(&t);) {
         if (!take_line(a, &t, error)) {
-            cb_buf_printf(error, " (%s/" HOLDERS ", line %u)", a->dir, t.line);
-            return false;
+            return CB_FAIL(error, " (%s/" HOLDERS ", line %u)", a->dir, t.line);
         }
     }
     if (a->cluster[0] == '\0' || !authority_has_node(a)) {
-        cb_buf_printf(error, "%s/" HOLDERS " must name the cluster and a node", a->dir);
-        return false;
+        return CB_FAIL(error, "%s/" HOLDERS " must name the cluster and a node", a->dir);
     }
     return true;
 }
@@ -355,8 +346,7 @@ static bool append_list(const struct authority *a, struct cb_buf *out)
 
 static bool refuse_ca(const struct authority *a, struct cb_buf *error)
 {
-    cb_buf_printf(error, "ca.key and ca.crt in %s are corrupt, expired or do not match", a->dir);
-    return false;
+    return CB_FAIL(error, "ca.key and ca.crt in %s are corrupt, expired or do not match", a->dir);
 }
 
 bool authority_issue_list(const struct authority *a, struct cb_buf *error)

@@ -32,8 +32,7 @@ bool files_exist(const char *path)
 
 static bool failed(const char *verb, const char *path, int err, struct cb_buf *error)
 {
-    cb_buf_printf(error, "cannot %s %s: %s", verb, path, strerror(err));
-    return false;
+    return CB_FAIL(error, "cannot %s %s: %s", verb, path, strerror(err));
 }
 
 bool files_read(const char *path, struct cb_buf *out, struct cb_buf *error)

@@ -113,9 +113,7 @@ bool core_compact(struct core *c, struct cb_buf *error)
 {
     const struct budget_disk disk = core_disk(c);
     if (c->replica == NULL || c->install != NULL) {
-        cb_buf_append_str(error,
-                          "the node is starting or fetching the state; retry when it is ready");
-        return false;
+        return CB_FAIL(error, "the node is starting or fetching the state; retry when it is ready");
     }
     /* A running compaction satisfies the request. A finished one must not, even if the monitor has
      * not noticed its end: the caller may have seen it counted already. */
@@ -123,11 +121,10 @@ bool core_compact(struct core *c, struct cb_buf *error)
         check_running(c);
     }
     if (c->compaction.phase != CORE_COMPACTION_RUNNING && !is_possible(c, &disk)) {
-        cb_buf_printf(error,
-                      "compaction needs %" PRIu64 " MiB of free disk space and there are %" PRIu64
-                      " MiB; delete jobs or free disk space, then retry",
-                      budget_compaction_space(&disk) / CB_MIB + 1, disk.fs_free / CB_MIB);
-        return false;
+        return CB_FAIL(error,
+                       "compaction needs %" PRIu64 " MiB of free disk space and there are %" PRIu64
+                       " MiB; delete jobs or free disk space, then retry",
+                       budget_compaction_space(&disk) / CB_MIB + 1, disk.fs_free / CB_MIB);
     }
     c->compaction.is_requested = true;
     return true;

@@ -350,8 +350,7 @@ history_create(uv_loop_t *loop, struct rpc_server *server, const struct history_
                uv_strerror(rv));
     }
     CB_ASSERT(pthread_detach(h->thread) == 0); /* a stop must not wait for a disk that hangs */
-    const struct rpc_method method = {
-        .path = WIRE_JOBS_LIST_HISTORY, .kind = RPC_UNARY, .ctx = h, .on_call = on_call};
+    const struct rpc_method method = {.path = WIRE_JOBS_LIST_HISTORY, .ctx = h, .on_call = on_call};
     rpc_server_add(server, &method, 1);
     core_watch(config->core, on_applied, h);
     core_watch_events(config->core, on_event);

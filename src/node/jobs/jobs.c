@@ -332,19 +332,13 @@ struct jobs *jobs_create(uv_loop_t *loop,
     CB_ASSERT(uv_check_init(loop, &j->each_turn) == 0 && uv_timer_init(loop, &j->wake) == 0);
     j->each_turn.data = j;
     const struct rpc_method methods[] = {
-        {.path = WIRE_JOBS_LIST_TUBES, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_tubes},
-        {.path = WIRE_JOBS_LIST_JOBS, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_jobs},
-        {.path = WIRE_JOBS_LIST_POLICIES, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_policies},
-        {.path = WIRE_JOBS_LIST_SCHEDULES,
-         .kind = RPC_UNARY,
-         .ctx = j,
-         .on_call = on_list_schedules},
-        {.path = WIRE_JOBS_LIST_WORKERS, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_workers},
-        {.path = WIRE_JOBS_LIST_NAMESPACES,
-         .kind = RPC_UNARY,
-         .ctx = j,
-         .on_call = on_list_namespaces},
-        {.path = WIRE_JOBS_TAIL, .kind = RPC_BIDI, .ctx = j, .on_stream = on_tail},
+        {.path = WIRE_JOBS_LIST_TUBES, .ctx = j, .on_call = on_list_tubes},
+        {.path = WIRE_JOBS_LIST_JOBS, .ctx = j, .on_call = on_list_jobs},
+        {.path = WIRE_JOBS_LIST_POLICIES, .ctx = j, .on_call = on_list_policies},
+        {.path = WIRE_JOBS_LIST_SCHEDULES, .ctx = j, .on_call = on_list_schedules},
+        {.path = WIRE_JOBS_LIST_WORKERS, .ctx = j, .on_call = on_list_workers},
+        {.path = WIRE_JOBS_LIST_NAMESPACES, .ctx = j, .on_call = on_list_namespaces},
+        {.path = WIRE_JOBS_TAIL, .ctx = j, .on_stream = on_tail},
     };
     rpc_server_add(server, methods, sizeof(methods) / sizeof(methods[0]));
     return j;

@@ -158,8 +158,7 @@ void jobs_admin_init(struct jobs_admin *a,
 {
     *a = (struct jobs_admin){.server = server, .proposer = proposer, .cluster = cluster};
     cb_list_init(&a->calls);
-    const struct rpc_method apply = {
-        .path = WIRE_ADMIN_APPLY, .kind = RPC_UNARY, .ctx = a, .on_call = on_apply};
+    const struct rpc_method apply = {.path = WIRE_ADMIN_APPLY, .ctx = a, .on_call = on_apply};
     rpc_server_add(server, &apply, 1);
 }
 

@@ -11,9 +11,8 @@ bool link_listen(struct link *l, const char *address, struct cb_buf *error)
     CB_ASSERT(l->acceptor == NULL);
     enum cb_addr_result parsed = cb_addr_parse(&a, address);
     if (parsed != CB_ADDR_OK || a.kind == CB_ADDR_UNIX) {
-        cb_buf_printf(error, "cannot listen on %s: %s", address,
-                      parsed != CB_ADDR_OK ? cb_addr_strerror(parsed) : "it is not a TCP address");
-        return false;
+        return CB_FAIL(error, "cannot listen on %s: %s", address,
+                       parsed != CB_ADDR_OK ? cb_addr_strerror(parsed) : "it is not a TCP address");
     }
     if (cb_listen_open(&sockets, &a, BACKLOG, error) != CB_LISTEN_OK) {
         return false;

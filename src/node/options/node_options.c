@@ -218,12 +218,11 @@ parse_member(struct roster_member *m, const char *text, size_t len, struct cb_bu
             return true;
         }
     }
-    cb_buf_printf(
+    return CB_FAIL(
         error,
         "--cluster: \"%.*s\" is not NAME=HOST:PORT (a name of letters, digits and \"-_.\", an "
         "IP address, IPv6 in brackets, or a host name, a port from 1 to 65534)",
         (int)len, text);
-    return false;
 }
 
 static int compare_names(const void *a, const void *b)
@@ -238,8 +237,7 @@ static bool check_names(struct node_options *o, struct cb_buf *error)
     for (size_t i = 0; i < o->n_members; i++) {
         o->members[i].id = i + 1;
         if (i > 0 && strcmp(o->members[i].name, o->members[i - 1].name) == 0) {
-            cb_buf_printf(error, "--cluster: the name \"%s\" is listed twice", o->members[i].name);
-            return false;
+            return CB_FAIL(error, "--cluster: the name \"%s\" is listed twice", o->members[i].name);
         }
         if (strcmp(o->members[i].name, o->name) == 0) {
             o->self = i;
@@ -247,11 +245,10 @@ static bool check_names(struct node_options *o, struct cb_buf *error)
         }
     }
     if (!found && o->listen_text == NULL) {
-        cb_buf_printf(error,
-                      "--name: \"%s\" is not in --cluster; add it there, use one of its names, or "
-                      "give --listen to join that cluster",
-                      o->name);
-        return false;
+        return CB_FAIL(error,
+                       "--name: \"%s\" is not in --cluster; add it there, use one of its names, or "
+                       "give --listen to join that cluster",
+                       o->name);
     }
     if (!found) { /* a further replica with the command line of the first ones */
         for (size_t i = 0; i < o->n_members && o->join_given.len == 0; i++) {
@@ -304,8 +301,7 @@ static bool add_member(
         }
     }
     if (o->n_members == CB_CLUSTER_NODES_MAX) {
-        cb_buf_printf(error, "--cluster: at most %d nodes", CB_CLUSTER_NODES_MAX);
-        return false;
+        return CB_FAIL(error, "--cluster: at most %d nodes", CB_CLUSTER_NODES_MAX);
     }
     o->members[o->n_members++] = m;
     return true;
@@ -327,14 +323,12 @@ static bool add_target(
     char address[CB_ADDRESS_MAX];
     char raft[CB_ADDRESS_MAX];
     if (o->n_join == CB_CLUSTER_NODES_MAX) {
-        cb_buf_printf(error, "--join: at most %d addresses", CB_CLUSTER_NODES_MAX);
-        return false;
+        return CB_FAIL(error, "--join: at most %d addresses", CB_CLUSTER_NODES_MAX);
     }
     (void)snprintf(address, sizeof(address), "%.*s", (int)len, text);
     if (len >= sizeof(address) || !roster_addresses(address, o->join[o->n_join++], raft)) {
-        cb_buf_printf(error, "--join: \"%.*s\" is not HOST:PORT, the gRPC address of a member",
-                      (int)len, text);
-        return false;
+        return CB_FAIL(error, "--join: \"%.*s\" is not HOST:PORT, the gRPC address of a member",
+                       (int)len, text);
     }
     return true;
 }
@@ -343,28 +337,24 @@ static bool parse_members(struct node_options *o, struct cb_buf *error)
 {
     o->join_text = o->join_given.len > 0 ? o->join_given.items[0] : NULL;
     if (o->cluster_given.len == 0 && o->join_text == NULL) {
-        cb_buf_append_str(error, "give --cluster for a node of a new cluster, or --join for a node "
-                                 "that joins an existing cluster");
-        return false;
+        return CB_FAIL(error, "give --cluster for a node of a new cluster, or --join for a node "
+                              "that joins an existing cluster");
     }
     if (!is_name(o->name, strlen(o->name))) {
-        cb_buf_printf(error, "--name: \"%s\" is not a name of 1 to %d letters, digits and \"-_.\"",
-                      o->name, CB_NODE_NAME_MAX);
-        return false;
+        return CB_FAIL(error, "--name: \"%s\" is not a name of 1 to %d letters, digits and \"-_.\"",
+                       o->name, CB_NODE_NAME_MAX);
     }
     if (o->cluster_given.len > 0 &&
         !(for_each_item(o, &o->cluster_given, add_member, error) && check_names(o, error))) {
         return false;
     }
     if (o->listen_text == NULL && o->n_members == 0) {
-        cb_buf_append_str(error,
-                          "--join: give --listen too, with the address that this node listens on");
-        return false;
+        return CB_FAIL(error,
+                       "--join: give --listen too, with the address that this node listens on");
     }
     if (o->no_sync && (o->n_members != 1 || o->join_text != NULL)) {
-        cb_buf_append_str(error,
-                          "a temporary node does not sync, so it cannot be one of several members");
-        return false;
+        return CB_FAIL(error,
+                       "a temporary node does not sync, so it cannot be one of several members");
     }
     return for_each_item(o, &o->join_given, add_target, error);
 }
@@ -387,17 +377,15 @@ static bool choose_listen(struct node_options *o, struct cb_buf *error)
 {
     const char *text = o->listen_text != NULL ? o->listen_text : o->members[o->self].grpc;
     if (!roster_addresses(text, o->listen_grpc, o->listen_raft)) {
-        cb_buf_printf(
+        return CB_FAIL(
             error,
             "--listen: \"%s\" is not ADDR:PORT with an IP address and a port from 1 to 65534",
             text);
-        return false;
     }
     struct cb_addr a;
     CB_ASSERT(cb_addr_parse(&a, o->listen_grpc) == CB_ADDR_OK);
     if (o->listen_text != NULL && a.kind == CB_ADDR_NAME) {
-        cb_buf_printf(error, "--listen: \"%s\" is a name; give the IP address to listen on", text);
-        return false;
+        return CB_FAIL(error, "--listen: \"%s\" is a name; give the IP address to listen on", text);
     }
     /* What a name stands for, node_listen.c looks up. */
     if (!node_options_may_listen_outside(o) && a.kind != CB_ADDR_NAME && !cb_addr_is_loopback(&a)) {
@@ -428,13 +416,11 @@ static bool check_http(struct node_options *o, struct cb_buf *error)
 static bool check_times(const struct node_options *o, struct cb_buf *error)
 {
     if (o->heartbeat_ms * 2 > o->election_ms) {
-        cb_buf_printf(error, "--election-ms must be at least twice --heartbeat-ms");
-        return false;
+        return CB_FAIL(error, "--election-ms must be at least twice --heartbeat-ms");
     }
     /* A leader that was cut off must have noticed before its proxies' leases are over. */
     if (o->session_timeout_ns < 2 * o->election_ms * CB_NS_PER_MS) {
-        cb_buf_printf(error, "--session-timeout must be at least twice --election-ms");
-        return false;
+        return CB_FAIL(error, "--session-timeout must be at least twice --election-ms");
     }
     return true;
 }
@@ -447,8 +433,7 @@ static bool choose_data_dir(struct node_options *o, struct cb_buf *error)
         o->data_dir = of_service;
     }
     if (o->data_dir == NULL && !o->config.only_check) {
-        cb_buf_append_str(error, "--data-dir is missing; give it as --data-dir DIR");
-        return false;
+        return CB_FAIL(error, "--data-dir is missing; give it as --data-dir DIR");
     }
     return true;
 }

@@ -49,10 +49,8 @@ void service_reflection_add(struct rpc_server *server)
 {
     static const struct rpc_method methods[] = {
         {.path = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
-         .kind = RPC_BIDI,
          .on_stream = on_stream},
         {.path = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
-         .kind = RPC_BIDI,
          .on_stream = on_stream},
     };
     rpc_server_add(server, methods, sizeof methods / sizeof methods[0]);

@@ -107,12 +107,11 @@ static bool keep_ordinary(struct proxy_port *port, bool has_namespaces, struct c
     }
     port->server.key = key_of(port, address);
     if (!is_named(port->sockets.fds[0], CB_SERVICE_ORDINARY_FD)) {
-        cb_buf_printf(error,
-                      "the inherited socket %s would see all namespaces. If that is intended, set "
-                      "FileDescriptorName=" CB_SERVICE_ORDINARY_FD
-                      " in its socket unit, or give -l to 'coolbeans serve'",
-                      address);
-        return false;
+        return CB_FAIL(error,
+                       "the inherited socket %s would see all namespaces. If that is intended, set "
+                       "FileDescriptorName=" CB_SERVICE_ORDINARY_FD
+                       " in its socket unit, or give -l to 'coolbeans serve'",
+                       address);
     }
     return true;
 }
@@ -392,10 +391,9 @@ bool proxy_listen_prepare(struct proxy_listen *p,
                           struct cb_buf *error)
 {
     if (!keeps_default(p, o)) {
-        cb_buf_append_str(error, "without --listen, the first --namespace closes the listener on "
-                                 "all addresses, and removing the last one opens it: set --listen, "
-                                 "or restart the proxy");
-        return false;
+        return CB_FAIL(error, "without --listen, the first --namespace closes the listener on "
+                              "all addresses, and removing the last one opens it: set --listen, "
+                              "or restart the proxy");
     }
     if (!plan(p, o, error)) {
         return false;

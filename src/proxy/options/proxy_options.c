@@ -177,20 +177,17 @@ static bool add_node(struct proxy_options *o, const char *text, struct cb_buf *e
     char formatted[CB_ADDRESS_MAX];
     enum cb_addr_result r = cb_addr_parse(&a, text);
     if (r != CB_ADDR_OK) {
-        cb_buf_printf(error, "--nodes: '%s': %s", text, cb_addr_strerror(r));
-        return false;
+        return CB_FAIL(error, "--nodes: '%s': %s", text, cb_addr_strerror(r));
     }
     if (a.kind == CB_ADDR_UNIX || a.port == 0) {
-        cb_buf_printf(error, "--nodes: '%s' is not HOST:PORT", text);
-        return false;
+        return CB_FAIL(error, "--nodes: '%s' is not HOST:PORT", text);
     }
     cb_addr_format(&a, formatted);
     if (is_known(o, formatted)) {
         return true;
     }
     if (o->n_nodes == CB_CLUSTER_NODES_MAX) {
-        cb_buf_printf(error, "--nodes: a cluster has at most %d nodes", CB_CLUSTER_NODES_MAX);
-        return false;
+        return CB_FAIL(error, "--nodes: a cluster has at most %d nodes", CB_CLUSTER_NODES_MAX);
     }
     cb_addr_format(&a, o->node_texts[o->n_nodes]);
     o->nodes[o->n_nodes] = o->node_texts[o->n_nodes];
@@ -244,9 +241,8 @@ static bool parse_listeners(struct proxy_options *o, struct cb_buf *error)
             r = cb_addr_parse(&o->addresses[i], text);
         }
         if (r != CB_ADDR_OK) {
-            cb_buf_printf(error, "%s: '%s': %s", is_plain ? "-l" : "--listen-tls", text,
-                          cb_addr_strerror(r));
-            return false;
+            return CB_FAIL(error, "%s: '%s': %s", is_plain ? "-l" : "--listen-tls", text,
+                           cb_addr_strerror(r));
         }
     }
     set_families(o);
@@ -291,8 +287,7 @@ static bool parse_namespaces(struct proxy_options *o, struct cb_buf *error)
         }
         const char *why = check_namespace(o, &o->namespaces[i]);
         if (why != NULL) {
-            cb_buf_printf(error, "--namespace: '%s': %s", text, why);
-            return false;
+            return CB_FAIL(error, "--namespace: '%s': %s", text, why);
         }
     }
     return true;
@@ -342,22 +337,19 @@ static bool check_client_tls(const struct proxy_options *o, struct cb_buf *error
 {
     const struct tls_config *c = &o->client_tls;
     if (o->listen_tls.len > 0 && o->migrate_from != NULL) {
-        cb_buf_append_str(error, "--migrate-from does not work with --listen-tls: migrate first");
-        return false;
+        return CB_FAIL(error, "--migrate-from does not work with --listen-tls: migrate first");
     }
     if (o->listen_tls.len > 0 && c->cert == NULL) {
-        cb_buf_append_str(error, "--listen-tls needs a certificate: give --client-tls-cert FILE");
-        return false;
+        return CB_FAIL(error, "--listen-tls needs a certificate: give --client-tls-cert FILE");
     }
     bool has_tls = o->listen_tls.len > 0;
     for (size_t i = 0; i < o->namespaces_given.len; i++) {
         has_tls |= o->namespaces[i].is_tls;
     }
     if (!has_tls && (c->cert != NULL || c->key != NULL || c->ca != NULL)) {
-        cb_buf_append_str(error,
-                          "--client-tls-cert, -key and -ca protect only the addresses of "
-                          "--listen-tls, and of --namespace with ,tls: give one, or remove them");
-        return false;
+        return CB_FAIL(error,
+                       "--client-tls-cert, -key and -ca protect only the addresses of "
+                       "--listen-tls, and of --namespace with ,tls: give one, or remove them");
     }
     return true;
 }
@@ -399,8 +391,7 @@ bool proxy_options_parse_again(const struct proxy_options *o,
         return false;
     }
     if (o->migrate_from != NULL && fresh->namespaces_given.len > 0) {
-        cb_buf_append_str(error, "--namespace: this proxy still has --migrate-from; restart it");
-        return false;
+        return CB_FAIL(error, "--namespace: this proxy still has --migrate-from; restart it");
     }
     return true;
 }

@@ -202,11 +202,11 @@ static bool import_jobs(struct backup_run *r)
         return false;
     }
     if (binlog_is_partial(r->binlog) && !r->allow_partial) {
-        return archive_fail(r->error,
-                            "the binlog in %s has corrupt or missing files, so jobs would be lost "
-                            "and deleted jobs could return. Nothing was imported. Use a complete "
-                            "copy, or add --allow-partial to import the readable jobs",
-                            r->operand);
+        return CB_FAIL(r->error,
+                       "the binlog in %s has corrupt or missing files, so jobs would be lost "
+                       "and deleted jobs could return. Nothing was imported. Use a complete "
+                       "copy, or add --allow-partial to import the readable jobs",
+                       r->operand);
     }
     return load(r, "imported");
 }

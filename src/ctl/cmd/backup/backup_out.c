@@ -153,18 +153,18 @@ static bool may_replace(const struct backup_run *r, const struct draft *file, ti
     (void)fclose(in);
     cb_buf_fini(&ignored);
     if (is_good && e.cluster == e.own->cluster) {
-        return archive_fail(
+        return CB_FAIL(
             r->error,
             "%s is ahead of the cluster, which may have been reset to snapshots; nothing was "
             "changed. See RECOVERY.md#vm-snapshots, then move the file, or add --overwrite",
             r->operand);
     }
     return !is_good ||
-           archive_fail(r->error,
-                        "%s is a backup of cluster %016" PRIx64 ", but this is cluster %016" PRIx64
-                        "; nothing was changed. If this cluster has lost its jobs, restore that "
-                        "file. If the new cluster is intended, move the file, or add --overwrite",
-                        r->operand, e.cluster, e.own->cluster);
+           CB_FAIL(r->error,
+                   "%s is a backup of cluster %016" PRIx64 ", but this is cluster %016" PRIx64
+                   "; nothing was changed. If this cluster has lost its jobs, restore that "
+                   "file. If the new cluster is intended, move the file, or add --overwrite",
+                   r->operand, e.cluster, e.own->cluster);
 }
 
 static bool backup(struct backup_run *r)

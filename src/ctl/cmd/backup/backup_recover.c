@@ -56,8 +56,8 @@ static bool name_member(struct recovery *c)
     const struct roster_member *m = roster_find(&c->survivor.roster, c->survivor.id);
     (void)snprintf(c->self, sizeof(c->self), "%s=%s", m->name, m->grpc);
     return r->as != NULL || m->grpc[0] != '\0' ||
-           archive_fail(r->error, "%s has lost the node's address; give --as %s=HOST:PORT",
-                        r->data_dir, m->name);
+           CB_FAIL(r->error, "%s has lost the node's address; give --as %s=HOST:PORT", r->data_dir,
+                   m->name);
 }
 
 static struct cb_span report_of(const struct recovery *c)
@@ -217,7 +217,7 @@ static bool save_report(const struct recovery *c)
     archive_path(path, "%s/" REPORT_FILE, c->run->data_dir);
     int error = report_of(c).len > 0 ? cb_file_replace(path, report_of(c)) : 0;
     if (error != 0) {
-        return archive_fail(c->run->error, "cannot write %s: %s", path, strerror(error));
+        return CB_FAIL(c->run->error, "cannot write %s: %s", path, strerror(error));
     }
     archive_path(path, "%s/state", c->run->data_dir);
     return archive_sync_dir(path, c->run->error);
@@ -278,11 +278,11 @@ static bool check_losses(const struct recovery *c)
         return true;
     }
     const struct salvage_report *report = salvage_report(c->salvage);
-    return archive_fail(c->run->error,
-                        "the new cluster is ready to start, but the salvage is incomplete: at "
-                        "least %" PRIu64 " job%s lost, %" PRIu64
-                        " buried for review; see %s/" REPORT_FILE,
-                        report->lost, ctl_text_plural(report->lost), report->buried, c->attic);
+    return CB_FAIL(c->run->error,
+                   "the new cluster is ready to start, but the salvage is incomplete: at "
+                   "least %" PRIu64 " job%s lost, %" PRIu64
+                   " buried for review; see %s/" REPORT_FILE,
+                   report->lost, ctl_text_plural(report->lost), report->buried, c->attic);
 }
 
 static bool recover_locked(struct recovery *c)
@@ -311,7 +311,7 @@ static bool recover(struct backup_run *r)
         return false;
     }
     if (access(r->data_dir, F_OK) != 0 && errno == ENOENT) {
-        return archive_fail(r->error, SURVIVOR_NO_DATA, r->data_dir);
+        return CB_FAIL(r->error, SURVIVOR_NO_DATA, r->data_dir);
     }
     if (!place_open(&c.place, r->data_dir, r->error)) {
         return false;

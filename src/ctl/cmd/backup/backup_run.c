@@ -147,8 +147,8 @@ bool backup_run_pour_chain(struct backup_run *r, struct archive_sink *first)
     bool ok = r->read(r, first);
     for (size_t i = 0; ok && i < r->tubes.len; i++) {
         ok = r->tally.is_found[i] ||
-             archive_fail(r->error, "%s has no job in the tube %s; nothing was changed", r->operand,
-                          r->tubes.items[i]);
+             CB_FAIL(r->error, "%s has no job in the tube %s; nothing was changed", r->operand,
+                     r->tubes.items[i]);
     }
     return first->end(first, ok);
 }

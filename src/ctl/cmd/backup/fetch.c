@@ -32,9 +32,9 @@ fetch_choose(const struct ctl_status *s, const char *name, struct cb_buf *error)
         }
     }
     if (name != NULL) {
-        archive_fail(error, "no member named %s replies; see 'coolbeans status'", name);
+        cb_buf_printf(error, "no member named %s replies; see 'coolbeans status'", name);
     } else if (best == NULL) {
-        archive_fail(
+        cb_buf_printf(
             error,
             "there is no leader; see 'coolbeans status', or read one node's copy with --member");
     }
@@ -102,22 +102,21 @@ static bool find_needed_index(const struct ctl_status *s,
     }
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
         if (m->alive && has_later_log(m, from)) {
-            return archive_fail(error,
-                                "there is no leader, and %s has a later log than %s, so the copy "
-                                "would be incomplete; use --member %s",
-                                m->name, from->name, m->name);
+            return CB_FAIL(error,
+                           "there is no leader, and %s has a later log than %s, so the copy "
+                           "would be incomplete; use --member %s",
+                           m->name, from->name, m->name);
         }
     }
     uint64_t last = ctl_status_value(from, "log_last_index");
     *index = from->commit >= last ? from->applied : MAX(last, from->applied);
     if (*index > from->applied && from->leader == 0) {
-        return archive_fail(error,
-                            "there is no leader, and %s has applied only %" PRIu64
-                            " of its %" PRIu64
-                            " log entries, so the copy could lack acknowledged jobs. Start more "
-                            "members, or stop %s and run 'coolbeans backup FILE --data-dir DIR' "
-                            "there. If quorum is lost permanently, see 'coolbeans recover --help'",
-                            from->name, from->applied, last, from->name);
+        return CB_FAIL(error,
+                       "there is no leader, and %s has applied only %" PRIu64 " of its %" PRIu64
+                       " log entries, so the copy could lack acknowledged jobs. Start more "
+                       "members, or stop %s and run 'coolbeans backup FILE --data-dir DIR' "
+                       "there. If quorum is lost permanently, see 'coolbeans recover --help'",
+                       from->name, from->applied, last, from->name);
     }
     fprintf(stderr,
             "warning: there is no leader, so this copy of %s ends at entry %" PRIu64
@@ -168,7 +167,7 @@ bool fetch_read(const struct ctl_status *s,
             ctl_rpc_work(feed_dump, &feed);
             ok = feed.ok;
         } else {
-            ok = archive_fail(
+            ok = CB_FAIL(
                 error,
                 "cannot fetch the jobs from %s: %s; try again, or name another node with --member",
                 from->name, why_not(node.code, reply.result));

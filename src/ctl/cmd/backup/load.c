@@ -226,8 +226,8 @@ static bool send_part(const struct load *l, const struct part *p)
     explain_signal(SIGINT);
     explain_signal(SIGTERM);
     return next->end(next, l->r->read(l->r, &f.sink)) ||
-           archive_fail(l->r->error, ". Jobs that were loaded stay in the cluster. If it is full, "
-                                     "let workers run or enlarge it; then " RESUME);
+           CB_FAIL(l->r->error, ". Jobs that were loaded stay in the cluster. If it is full, "
+                                "let workers run or enlarge it; then " RESUME);
 }
 
 /* ---- the sequence of parts ---- */
@@ -317,13 +317,13 @@ static bool check_part(const struct load *l, const struct part *p)
     if (t == NULL) {
         return true;
     }
-    archive_fail(l->r->error,
-                 "another load from %s is running or was interrupted. Finish it first by running "
-                 "this command ",
-                 l->r->operand);
+    cb_buf_printf(l->r->error,
+                  "another load from %s is running or was interrupted. Finish it first by running "
+                  "this command ",
+                  l->r->operand);
     describe_part(l, p->tag, t, l->r->error);
-    return archive_fail(l->r->error, ", or start a separate load with --again LABEL, which can "
-                                     "duplicate the jobs that are loaded already");
+    return CB_FAIL(l->r->error, ", or start a separate load with --again LABEL, which can "
+                                "duplicate the jobs that are loaded already");
 }
 
 /* Reads what earlier runs have loaded. `*bytes` becomes a lower limit for the remaining bodies. */
@@ -338,10 +338,10 @@ static bool read_progress(struct load *l, uint64_t *bytes)
             return false;
         }
         if (!found && l->record.position > p.before + p.pauses + p.jobs) {
-            return archive_fail(l->r->error,
-                                "the cluster no longer knows which tubes of %s it has loaded; use "
-                                "--again LABEL to load the selected tubes regardless",
-                                l->r->operand);
+            return CB_FAIL(l->r->error,
+                           "the cluster no longer knows which tubes of %s it has loaded; use "
+                           "--again LABEL to load the selected tubes regardless",
+                           l->r->operand);
         }
         if (!found) {
             break;
@@ -462,8 +462,8 @@ static bool reserve_ids(struct load *l, uint64_t cluster)
                    ctl_admin_raise_next_id(l->leader, above_source, &next);
         }
     }
-    return archive_fail(r->error, "cannot reserve enough ids for these jobs, and none was loaded; "
-                                  "run the command again when no other load runs");
+    return CB_FAIL(r->error, "cannot reserve enough ids for these jobs, and none was loaded; "
+                             "run the command again when no other load runs");
 }
 
 static bool begin(struct load *l, uint64_t cluster)

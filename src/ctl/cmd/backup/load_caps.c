@@ -35,7 +35,7 @@ bool load_caps(struct backup_run *r,
     }
     if (!ctl_admin_check_release(leader, targets, CB_OP_NAMESPACE_CAPS,
                                  "restoring the caps of namespaces")) {
-        return archive_fail(r->error, ", or add --no-policies. No job was loaded");
+        return CB_FAIL(r->error, ", or add --no-policies. No job was loaded");
     }
     for (struct cb_caps caps; cb_caps_take(&list, &caps);) {
         const struct cb_command command =
@@ -44,7 +44,7 @@ bool load_caps(struct backup_run *r,
             return false;
         }
         if (reply.code == CB_REPLY_FULL) {
-            return archive_fail(r->error, CTL_USAGE_FULL);
+            return CB_FAIL(r->error, CTL_USAGE_FULL);
         }
         if (reply.code == CB_REPLY_DONE) {
             print("restored the caps of the namespace", &caps, cli_notes(r->cli));

@@ -33,17 +33,17 @@ bool load_check_source(const struct backup_run *r)
         jobs->jobs + jobs->pauses + jobs->policies + jobs->schedules + cb_buf_len(&r->caps) +
                 r->scope.strays ==
             0) {
-        return archive_fail(r->error,
-                            "%s has nothing in the namespace %s, so nothing was changed; "
-                            "'coolbeans tubes --from FILE' lists the tubes of a backup",
-                            r->file_name, r->cli->ns);
+        return CB_FAIL(r->error,
+                       "%s has nothing in the namespace %s, so nothing was changed; "
+                       "'coolbeans tubes --from FILE' lists the tubes of a backup",
+                       r->file_name, r->cli->ns);
     }
     return jobs->largest <= CB_JOB_SIZE_MAX ||
-           archive_fail(r->error,
-                        "job %" PRIu64 " has %" PRIu64 " bytes, and coolbeans takes %" PRIu64
-                        " at most; finish or delete it in beanstalkd, or select other tubes with "
-                        "--tube",
-                        jobs->largest_id, jobs->largest, CB_JOB_SIZE_MAX);
+           CB_FAIL(r->error,
+                   "job %" PRIu64 " has %" PRIu64 " bytes, and coolbeans takes %" PRIu64
+                   " at most; finish or delete it in beanstalkd, or select other tubes with "
+                   "--tube",
+                   jobs->largest_id, jobs->largest, CB_JOB_SIZE_MAX);
 }
 
 static bool any_node_replies(const struct ctl_targets *t, uint64_t wait_ns, struct ctl_status *s)
@@ -79,15 +79,15 @@ load_check_leader(const struct ctl_targets *t, struct ctl_status *out, struct cb
     }
     for (unsigned i = 0; i < out->n; i++) {
         if (out->members[i].tls_error[0] != '\0') {
-            archive_fail(error, "cannot connect to the node at %s: %s. " TLS_ADVICE,
-                         out->members[i].grpc, out->members[i].tls_error);
+            cb_buf_printf(error, "cannot connect to the node at %s: %s. " TLS_ADVICE,
+                          out->members[i].grpc, out->members[i].tls_error);
             return LOAD_NO_CERTIFICATE;
         }
     }
-    archive_fail(error,
-                 "the node at %s does not reply%s; check 'coolbeans status', or give reachable "
-                 "addresses with --nodes. " TLS_ADVICE,
-                 t->text[0], t->n > 1 ? ", nor do the others" : "");
+    cb_buf_printf(error,
+                  "the node at %s does not reply%s; check 'coolbeans status', or give reachable "
+                  "addresses with --nodes. " TLS_ADVICE,
+                  t->text[0], t->n > 1 ? ", nor do the others" : "");
     return LOAD_UNREACHABLE;
 }
 
@@ -102,7 +102,7 @@ bool load_check_namespace(const struct backup_run *r,
 bool load_check_empty(const struct backup_run *r, uint64_t held)
 {
     return held == 0 || backup_run_adds(r) ||
-           archive_fail(
+           CB_FAIL(
                r->error,
                "the %s has %" PRIu64
                " job%s already, possibly the same ones; to load these too, use --add or --tube%s",
@@ -118,10 +118,10 @@ bool load_check_proxy_size(const struct tally *jobs,
                            struct cb_buf *error)
 {
     return jobs->largest <= size ||
-           archive_fail(error,
-                        "job %" PRIu64 " has %" PRIu64 " bytes, but the proxy at %s takes %" PRIu64
-                        " at most; start the proxies with -z %" PRIu64 " (max-job-size)",
-                        jobs->largest_id, jobs->largest, address, size, jobs->largest);
+           CB_FAIL(error,
+                   "job %" PRIu64 " has %" PRIu64 " bytes, but the proxy at %s takes %" PRIu64
+                   " at most; start the proxies with -z %" PRIu64 " (max-job-size)",
+                   jobs->largest_id, jobs->largest, address, size, jobs->largest);
 }
 
 bool load_check_updates(const struct backup_run *r, const struct survey *s, struct beanstalk *p)
@@ -142,12 +142,11 @@ bool load_check_updates(const struct backup_run *r, const struct survey *s, stru
             beanstalk_stat_number(p, "current-jobs-ready") +
                     beanstalk_stat_number(p, "current-jobs-delayed") >
                 0) {
-            ok =
-                archive_fail(r->error,
-                             "%s has on-duplicate=update for the tube %s, so a load through a "
-                             "proxy could overwrite the jobs that wait there. Nothing was loaded. "
-                             "Repeat the command with --nodes HOST:PORT, or when the tube is empty",
-                             r->operand, t->name);
+            ok = CB_FAIL(r->error,
+                         "%s has on-duplicate=update for the tube %s, so a load through a "
+                         "proxy could overwrite the jobs that wait there. Nothing was loaded. "
+                         "Repeat the command with --nodes HOST:PORT, or when the tube is empty",
+                         r->operand, t->name);
         }
     }
     cb_policies_fini(&set);
@@ -197,10 +196,10 @@ static bool check_limit(const struct ctl_member *leader,
                         struct cb_buf *error)
 {
     return limit == 0 || needed <= limit ||
-           archive_fail(error,
-                        "the load would exceed %s, which is %" PRIu64
-                        " on the leader %s; raise it to at least %" PRIu64 " on every node",
-                        flag, limit, leader->name, needed);
+           CB_FAIL(error,
+                   "the load would exceed %s, which is %" PRIu64
+                   " on the leader %s; raise it to at least %" PRIu64 " on every node",
+                   flag, limit, leader->name, needed);
 }
 
 bool load_check_limits(const struct ctl_member *leader,
@@ -216,14 +215,14 @@ bool load_check_limits(const struct ctl_member *leader,
         return false;
     }
     if (leader->puts_refused) {
-        return archive_fail(error, "the cluster refuses new jobs (%s); see 'coolbeans doctor'",
-                            leader->problem[0] != '\0' ? leader->problem : "it is low on space");
+        return CB_FAIL(error, "the cluster refuses new jobs (%s); see 'coolbeans doctor'",
+                       leader->problem[0] != '\0' ? leader->problem : "it is low on space");
     }
     return !leader->free_known || bytes <= available ||
-           archive_fail(error,
-                        "the bodies need %.1f MiB of disk space, but the leader %s has %.1f MiB "
-                        "beyond its --reserve-space; free disk space on the nodes",
-                        (double)bytes / CB_MIB, leader->name, (double)available / CB_MIB);
+           CB_FAIL(error,
+                   "the bodies need %.1f MiB of disk space, but the leader %s has %.1f MiB "
+                   "beyond its --reserve-space; free disk space on the nodes",
+                   (double)bytes / CB_MIB, leader->name, (double)available / CB_MIB);
 }
 
 static bool is_other_copy(const struct ctl_source *record, const struct survey *s)
@@ -233,9 +232,9 @@ static bool is_other_copy(const struct ctl_source *record, const struct survey *
 
 static bool refuse_other_copy(const struct survey_tube *tube, struct cb_buf *error)
 {
-    return archive_fail(error,
-                        OTHER_COPY " would run twice. To load this copy anyway, add --again LABEL",
-                        tube->first_id, tube->name);
+    return CB_FAIL(error,
+                   OTHER_COPY " would run twice. To load this copy anyway, add --again LABEL",
+                   tube->first_id, tube->name);
 }
 
 bool load_check_copies(struct ctl_leader *leader,

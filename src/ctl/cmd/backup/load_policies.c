@@ -119,7 +119,7 @@ static bool approve(void *data, const struct cb_policies *before, const struct c
         .leader = m->leader, .cluster = ctl_leader_cluster(m->leader), .error = m->r->error};
     if (!ctl_admin_check_level(m->leader, m->targets, cb_policies_level(after),
                                ctl_policies_newer(cb_policies_level(after)))) {
-        return archive_fail(m->r->error, ", or add --no-policies. Nothing was loaded");
+        return CB_FAIL(m->r->error, ", or add --no-policies. Nothing was loaded");
     }
     if (!count_overdue(&saved, after, ctl_leader_level(m->leader), m->r) ||
         !ctl_overdue_count(&queue, before, after, &own)) {

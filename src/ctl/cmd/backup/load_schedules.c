@@ -37,7 +37,7 @@ bool load_schedules_check(struct backup_run *r,
 {
     return cb_buf_len(&s->schedules) == 0 ||
            ctl_schedules_check_level(leader, targets, cb_buf_span(&s->schedules), "restoring") ||
-           archive_fail(r->error, ", or add --no-schedules. Nothing was loaded");
+           CB_FAIL(r->error, ", or add --no-schedules. Nothing was loaded");
 }
 
 uint64_t load_schedules_print(struct cb_span list, const char *lead, FILE *out)
@@ -80,10 +80,10 @@ find_own(const struct ctl_schedules *all, struct cb_span ns, struct cb_span name
 
 static bool refuse_name(const struct backup_run *r, struct cb_span name)
 {
-    return archive_fail(r->error,
-                        "cannot restore the schedule %.*s, because a schedule outside the "
-                        "namespace has that name; give that one another name",
-                        CTL_TEXT(name));
+    return CB_FAIL(r->error,
+                   "cannot restore the schedule %.*s, because a schedule outside the "
+                   "namespace has that name; give that one another name",
+                   CTL_TEXT(name));
 }
 
 /* If a schedule outside the namespace has the stored name, `s` gets the namespace's prefix. */
@@ -165,6 +165,5 @@ bool load_schedules(struct backup_run *r,
     cb_reply_fini(&reply);
     ctl_schedule_change_fini(&c);
     return ok ||
-           archive_fail(r->error,
-                        ". The jobs are loaded; run the same command again for the schedules");
+           CB_FAIL(r->error, ". The jobs are loaded; run the same command again for the schedules");
 }

@@ -135,15 +135,15 @@ check_quorum(const struct preflight *c, const struct finding *found, struct cb_b
         return true;
     }
     if (c->survivor->has_diverged) {
-        return archive_fail(
+        return CB_FAIL(
             error, "a majority is left, with other jobs than this member's; nothing was changed. "
                    "To choose between them, see RECOVERY.md#a-member-has-diverged");
     }
-    return archive_fail(
-        error, "a majority is left, so recovery is not needed; %s",
-        c->can_start ? "start this node, and use 'coolbeans member replace' for lost members. If "
-                       "'coolbeans status' reports different histories, stop all nodes first"
-                     : "rebuild this member, as in RECOVERY.md#a-member-has-lost-its-data");
+    return CB_FAIL(error, "a majority is left, so recovery is not needed; %s",
+                   c->can_start
+                       ? "start this node, and use 'coolbeans member replace' for lost members. If "
+                         "'coolbeans status' reports different histories, stop all nodes first"
+                       : "rebuild this member, as in RECOVERY.md#a-member-has-lost-its-data");
 }
 
 static bool
@@ -156,10 +156,10 @@ check_others(const struct preflight *c, const struct finding *found, struct cb_b
         const char *name = s->roster.members[i].name;
         const struct finding *f = &found[i];
         if (f->kind == MEMBER_UNKNOWN && !is_assumed_lost(c, name)) {
-            return archive_fail(error,
-                                "%s may not be lost (%s); nothing was changed. %s. To recover "
-                                "regardless, add --assume-lost %s",
-                                name, f->text, f->advice, name);
+            return CB_FAIL(error,
+                           "%s may not be lost (%s); nothing was changed. %s. To recover "
+                           "regardless, add --assume-lost %s",
+                           name, f->text, f->advice, name);
         }
         bool wins_tie = s->has_losses && !is_later(&best, f);
         if (f->kind == MEMBER_RUNS && (is_later(f, &best) || wins_tie)) {
@@ -168,10 +168,10 @@ check_others(const struct preflight *c, const struct finding *found, struct cb_b
         }
     }
     return better == NULL ||
-           archive_fail(error,
-                        "%s has more of the cluster's data (last entry %" PRIu64 " of term %" PRIu64
-                        "); nothing was changed. Stop %s, and run 'coolbeans recover' there",
-                        better, best.last_index, best.last_term, better);
+           CB_FAIL(error,
+                   "%s has more of the cluster's data (last entry %" PRIu64 " of term %" PRIu64
+                   "); nothing was changed. Stop %s, and run 'coolbeans recover' there",
+                   better, best.last_index, best.last_term, better);
 }
 
 bool preflight_allows_recovery(const struct preflight *c, FILE *out, struct cb_buf *error)
@@ -180,8 +180,8 @@ bool preflight_allows_recovery(const struct preflight *c, FILE *out, struct cb_b
     struct finding found[CB_CLUSTER_NODES_MAX];
     for (size_t i = 0; i < c->assumed_lost->len; i++) {
         if (roster_find_name(roster, c->assumed_lost->items[i]) == NULL) {
-            return archive_fail(error, "--assume-lost: the cluster has no member named %s",
-                                c->assumed_lost->items[i]);
+            return CB_FAIL(error, "--assume-lost: the cluster has no member named %s",
+                           c->assumed_lost->items[i]);
         }
     }
     probe(c, found);

@@ -69,7 +69,7 @@ static void defer_signal(int number)
 
 static bool may_continue(const struct proxy_load *l)
 {
-    return !is_interrupted || archive_fail(l->r->error, "interrupted");
+    return !is_interrupted || CB_FAIL(l->r->error, "interrupted");
 }
 
 static bool send_commands(struct proxy_load *l)
@@ -328,10 +328,10 @@ static bool check_source(struct proxy_load *l, const struct survey *s)
     if (ok && oldest != NULL && l->r->binlog != NULL && !backup_run_adds(l->r)) {
         ok = find_record(l, oldest->first_digest, &is_known);
     }
-    return ok && (!is_known || archive_fail(l->r->error,
-                                            "the cluster has already loaded some or all jobs of "
-                                            "%s, and a load through a proxy would duplicate them",
-                                            l->r->operand));
+    return ok && (!is_known || CB_FAIL(l->r->error,
+                                       "the cluster has already loaded some or all jobs of "
+                                       "%s, and a load through a proxy would duplicate them",
+                                       l->r->operand));
 }
 
 /* Keeps two runs from both finding the cluster empty. The watch lasts until the run exits. Runs
@@ -352,7 +352,7 @@ static bool lock(struct proxy_load *l)
         }
         uv_sleep((unsigned)(cb_random() % LOCK_WAIT_MS));
     }
-    return archive_fail(l->r->error, "another restore or import is running; nothing was loaded");
+    return CB_FAIL(l->r->error, "another restore or import is running; nothing was loaded");
 }
 
 static bool check_cluster(struct proxy_load *l, const struct survey *s)
@@ -461,11 +461,11 @@ static bool check_settings(struct backup_run *r, const struct survey *survey)
     bool has_policies = policies.n > 0;
     cb_policies_fini(&policies);
     return ok && ((!has_policies && cb_buf_len(&survey->schedules) == 0) ||
-                  archive_fail(r->error,
-                               "%s has %s, which a proxy cannot restore. Nothing was loaded. Add "
-                               "--nodes HOST:PORT or --no-%s",
-                               r->operand, has_policies ? "policies" : "schedules",
-                               has_policies ? "policies" : "schedules"));
+                  CB_FAIL(r->error,
+                          "%s has %s, which a proxy cannot restore. Nothing was loaded. Add "
+                          "--nodes HOST:PORT or --no-%s",
+                          r->operand, has_policies ? "policies" : "schedules",
+                          has_policies ? "policies" : "schedules"));
 }
 
 bool proxy_load_is_allowed(const struct backup_run *r)
@@ -491,9 +491,8 @@ enum proxy_load_result proxy_load(struct backup_run *r,
         via != NULL && ctl_proxy_connect(&l->proxy, via) && beanstalk_ask(&l->proxy, "peek-buried");
     bool are_back = ok && t != NULL && why != LOAD_OLD_LEVEL && load_check_any_node(t);
     if (!are_back && !(ok && check_settings(r, survey) && check_source(l, survey))) {
-        ok = archive_fail(r->error,
-                          ". The fallback to a proxy was tried because of this error: %.*s",
-                          CTL_TEXT(cb_buf_span(&cause)));
+        ok = CB_FAIL(r->error, ". The fallback to a proxy was tried because of this error: %.*s",
+                     CTL_TEXT(cb_buf_span(&cause)));
     }
     ok = ok && !are_back && check_cluster(l, survey);
     if (ok) {

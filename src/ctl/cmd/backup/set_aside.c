@@ -18,10 +18,10 @@ static bool check_owner(const struct backup_run *r)
 {
     char owner[CB_NODE_NAME_MAX + 1];
     return !census_owner(r->data_dir, owner) || strcmp(owner, r->operand) == 0 ||
-           archive_fail(r->error,
-                        "%s is the data directory of %s, not of %s; nothing was changed. Run this "
-                        "command on the host of %s",
-                        r->data_dir, owner, r->operand, r->operand);
+           CB_FAIL(r->error,
+                   "%s is the data directory of %s, not of %s; nothing was changed. Run this "
+                   "command on the host of %s",
+                   r->data_dir, owner, r->operand, r->operand);
 }
 
 /* Takes the lock of node/store/store_dir.c without opening the store, which may be corrupt. `*fd`
@@ -37,8 +37,8 @@ static bool exclude_node(const struct backup_run *r, int *fd)
         return true;
     }
     return errno == EWOULDBLOCK
-               ? archive_fail(r->error, "%s is in use; nothing was changed. Stop its node first",
-                              r->data_dir)
+               ? CB_FAIL(r->error, "%s is in use; nothing was changed. Stop its node first",
+                         r->data_dir)
                : archive_fail_errno(r->error, "lock", lock.text);
 }
 

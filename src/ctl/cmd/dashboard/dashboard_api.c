@@ -104,10 +104,9 @@ static bool read_unchanged(struct ctl_queue *q, const struct dashboard_args *a, 
     }
     if (a->state != 0 && (job->row.state != a->state || job->row.kicks != a->kicks ||
                           strcmp(job->tube, a->tube) != 0)) {
-        cb_buf_printf(q->error,
-                      "job %" PRIu64 " has changed meanwhile and is now %s in %s; nothing was done",
-                      a->id, ctl_text_state(job->row.state), job->tube);
-        return false;
+        return CB_FAIL(
+            q->error, "job %" PRIu64 " has changed meanwhile and is now %s in %s; nothing was done",
+            a->id, ctl_text_state(job->row.state), job->tube);
     }
     return true;
 }

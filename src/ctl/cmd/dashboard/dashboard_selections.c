@@ -78,8 +78,7 @@ struct path dashboard_selection_describe(uint64_t number)
 static bool use(struct selection *s, struct ctl_queue *q)
 {
     if (s == NULL) {
-        cb_buf_append_str(q->error, "the dashboard no longer has this list of jobs; start again");
-        return false;
+        return CB_FAIL(q->error, "the dashboard no longer has this list of jobs; start again");
     }
     s->used = ++requests;
     return true;

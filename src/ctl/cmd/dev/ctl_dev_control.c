@@ -74,8 +74,7 @@ static bool control(struct ctl_cluster *c, const char *verb, const char *who, st
     if (strcmp(verb, "kill") == 0) {
         ctl_daemon_signal(c, d, SIGKILL);
         if (!ctl_daemon_wait_dead(c, d, DEATH_WAIT_MS)) {
-            cb_buf_printf(error, "%s (pid %d) did not exit", d->name, (int)d->pid);
-            return false;
+            return CB_FAIL(error, "%s (pid %d) did not exit", d->name, (int)d->pid);
         }
     } else if (strcmp(verb, "start") == 0) {
         if (!start(c, d, error)) {

@@ -20,8 +20,7 @@
 
 static bool no_port(struct cb_buf *error)
 {
-    cb_buf_append_str(error, "no free port on 127.0.0.1");
-    return false;
+    return CB_FAIL(error, "no free port on 127.0.0.1");
 }
 
 static bool plan_node(struct ctl_cluster *c, unsigned i, struct cb_buf *error)
@@ -60,8 +59,7 @@ static bool plan(struct ctl_cluster *c, const struct ctl_dev_options *o, struct 
 {
     memset(c, 0, sizeof(*c));
     if (realpath(o->dir, c->dir) == NULL) {
-        cb_buf_printf(error, "cannot use the directory %s: %s", o->dir, strerror(errno));
-        return false;
+        return CB_FAIL(error, "cannot use the directory %s: %s", o->dir, strerror(errno));
     }
     for (; c->n_nodes < o->nodes; c->n_nodes++) {
         if (!plan_node(c, c->n_nodes, error)) {
@@ -83,11 +81,10 @@ static bool take_up(struct ctl_cluster *c, const struct ctl_dev_options *o, stru
         return false;
     }
     if (ctl_cluster_is_running(c)) {
-        cb_buf_printf(error,
-                      "a cluster runs in %s already: 'coolbeans status' shows it, 'coolbeans dev "
-                      "stop' stops it, --dir starts another",
-                      c->dir);
-        return false;
+        return CB_FAIL(error,
+                       "a cluster runs in %s already: 'coolbeans status' shows it, 'coolbeans dev "
+                       "stop' stops it, --dir starts another",
+                       c->dir);
     }
     if (o->listen != NULL) {
         (void)snprintf(c->proxies[0].listen, sizeof(c->proxies[0].listen), "%s", o->listen);
@@ -151,9 +148,8 @@ bool ctl_dev_wait_listening(const struct ctl_cluster *c,
         }
         uv_sleep(10);
     }
-    cb_buf_printf(error, "%s does not listen after %d s; see %s/%s.log", d->name,
-                  LISTEN_WAIT_MS / 1000, c->dir, d->name);
-    return false;
+    return CB_FAIL(error, "%s does not listen after %d s; see %s/%s.log", d->name,
+                   LISTEN_WAIT_MS / 1000, c->dir, d->name);
 }
 
 static bool any_died(const struct ctl_cluster *c, struct cb_buf *error)
@@ -206,8 +202,7 @@ bool ctl_dev_wait_serving(const struct ctl_cluster *c, struct cb_buf *error)
         }
         uv_sleep(10);
     }
-    cb_buf_printf(error, "no leader after %d s; see the logs in %s", SERVE_WAIT_MS / 1000, c->dir);
-    return false;
+    return CB_FAIL(error, "no leader after %d s; see the logs in %s", SERVE_WAIT_MS / 1000, c->dir);
 }
 
 /* ---- ending ---- */

@@ -103,14 +103,12 @@ bool doctor_config_check(const struct ctl_member *m, bool is_local_service, stru
     bool is_superseded =
         is_local_service && m->pending.is_program_replaced && !m->pending.is_error_in_tls;
     if (m->pending.config_error[0] != '\0' && !is_superseded) {
-        cb_buf_printf(error, "%s would not start again: %s" ADVICE, m->name,
-                      m->pending.config_error);
-        return false;
+        return CB_FAIL(error, "%s would not start again: %s" ADVICE, m->name,
+                       m->pending.config_error);
     }
     if (is_local_service && !check_installed()) {
-        cb_buf_printf(error, "%s would not start again: '" PROGRAM " --check-config' failed" ADVICE,
-                      m->name);
-        return false;
+        return CB_FAIL(
+            error, "%s would not start again: '" PROGRAM " --check-config' failed" ADVICE, m->name);
     }
     return true;
 }

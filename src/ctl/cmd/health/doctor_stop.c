@@ -91,19 +91,17 @@ static bool check_host(const struct stop *st, const struct ctl_member *m, struct
     const struct doctor_stop_request *q = st->request;
     bool is_local = q->command[0] == NULL && !q->prepare;
     if (is_local && !is_on_this_host(m)) {
-        cb_buf_printf(why,
-                      "%s is at %s, which is not this host: run this there, or give the command "
-                      "that stops it after '--'",
-                      m->name, m->grpc);
-        return false;
+        return CB_FAIL(why,
+                       "%s is at %s, which is not this host: run this there, or give the command "
+                       "that stops it after '--'",
+                       m->name, m->grpc);
     }
     if (is_local &&
         (m->installation == CB_INSTALLATION_SERVE || !doctor_config_may_be_service(m))) {
-        cb_buf_printf(why,
-                      "%s at %s is not this host's coolbeans-node service: select the service's "
-                      "cluster with --nodes, or give the command that stops %s after '--'",
-                      m->name, m->grpc, m->name);
-        return false;
+        return CB_FAIL(why,
+                       "%s at %s is not this host's coolbeans-node service: select the service's "
+                       "cluster with --nodes, or give the command that stops %s after '--'",
+                       m->name, m->grpc, m->name);
     }
     return q->skip_config_check || doctor_config_check(m, is_local, why);
 }

@@ -272,8 +272,7 @@ static bool read_query(struct cli *cli, struct ctl_selection *s, struct wire_job
         return false;
     }
     if (query->order == WIRE_ORDER_PRIORITY && query->state > CB_STATE_READY) {
-        cb_buf_append_str(error, "only ready jobs are sorted by priority; try --priority-below");
-        return false;
+        return CB_FAIL(error, "only ready jobs are sorted by priority; try --priority-below");
     }
     query->from = o->from;
     query->body_bytes = (uint32_t)o->body_bytes;

@@ -153,10 +153,9 @@ bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_ra
     }
     cb_buf_clear(&cli->error);
     if (is_raw && r->body.len < r->size) {
-        cb_buf_printf(
+        return CB_FAIL(
             &cli->error,
             "job %" PRIu64 " has finished, and the history has only the start of its body", id);
-        return false;
     }
     if (is_raw) {
         cb_buf_append(&cli->out, r->body.ptr, r->body.len);

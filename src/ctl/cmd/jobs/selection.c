@@ -30,22 +30,18 @@ bool selection_parse(struct cli *cli,
                                                              : 0,
                                   .filter = {.grep = o->grep, .group = o->group}};
     if (o->failed && o->retrying) {
-        cb_buf_append_str(error, "give --failed or --retrying, not both");
-        return false;
+        return CB_FAIL(error, "give --failed or --retrying, not both");
     }
     /* An unset shell variable must not select every job. */
     if (o->grep != NULL && o->grep[0] == '\0') {
-        cb_buf_append_str(error,
-                          "the text of --grep is empty; leave out --grep to select all jobs");
-        return false;
+        return CB_FAIL(error, "the text of --grep is empty; leave out --grep to select all jobs");
     }
     for (size_t i = 0; i < o->where.len; i++) {
         const char *why = ctl_filter_add_field(&out->filter, o->where.items[i]);
         if (why != NULL) {
             cb_buf_append_str(error, "invalid --where '");
             ctl_text_preview(error, cb_span_str(o->where.items[i]), 0, CTL_TYPED_MAX);
-            cb_buf_printf(error, "': %s", why);
-            return false;
+            return CB_FAIL(error, "': %s", why);
         }
     }
     return (tube == NULL || ctl_text_check_tube(tube, error)) &&

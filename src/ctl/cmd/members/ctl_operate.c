@@ -21,9 +21,8 @@ static bool split(const char *word, struct wire_change_request *q, struct cb_buf
     *q = (struct wire_change_request){.op = WIRE_CHANGE_ADD};
     if (eq == NULL || eq == word || (size_t)(eq - word) >= sizeof(q->name) || eq[1] == '\0' ||
         strlen(eq + 1) >= sizeof(q->grpc)) {
-        cb_buf_printf(error, "\"%s\" is not NAME=HOST:PORT, the node's name and its gRPC address",
-                      word);
-        return false;
+        return CB_FAIL(error, "\"%s\" is not NAME=HOST:PORT, the node's name and its gRPC address",
+                       word);
     }
     memcpy(q->name, word, (size_t)(eq - word));
     memcpy(q->grpc, eq + 1, strlen(eq + 1) + 1);

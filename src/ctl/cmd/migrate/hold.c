@@ -66,7 +66,7 @@ static bool hold_one(struct hold *h, struct migration *m, struct cb_span name)
 {
     struct hold_tube tube = {.next = h->first};
     if (!cb_tube_name_is_valid(name)) {
-        return archive_fail(&m->cli->error, "%s lists a tube with an invalid name", m->address);
+        return CB_FAIL(&m->cli->error, "%s lists a tube with an invalid name", m->address);
     }
     memcpy(tube.name, name.ptr, name.len);
     if (hold_find(h, tube.name) != NULL || strcmp(tube.name, BEANSTALK_OWN_TUBE) == 0) {

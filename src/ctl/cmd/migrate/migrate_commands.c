@@ -175,10 +175,10 @@ static bool check_cluster_expects_jobs(struct migration *m)
     bool is_found;
     return ctl_load_find(m->leader, m->server.id, &is_found, &m->record) &&
            (is_found || has_migrating_proxy(m) ||
-            archive_fail(&m->cli->error,
-                         "this cluster is not migrating from %s. If it is the right cluster, run "
-                         "'coolbeans migrate start %s' first",
-                         m->address, m->address));
+            CB_FAIL(&m->cli->error,
+                    "this cluster is not migrating from %s. If it is the right cluster, run "
+                    "'coolbeans migrate start %s' first",
+                    m->address, m->address));
 }
 
 static bool run_pass(struct migration *m, const struct finish_options *o, struct quiet *q)
@@ -249,25 +249,25 @@ static bool check_done(struct migration *m, bool has_producers)
 {
     uint64_t left = beanstalk_source_jobs(&m->server);
     if (has_producers || left > m->server.reserved) {
-        return archive_fail(&m->cli->error,
-                            "do not disable beanstalkd yet: %s still receives jobs. Point its "
-                            "producers at the proxies, and run this command again",
-                            m->address);
+        return CB_FAIL(&m->cli->error,
+                       "do not disable beanstalkd yet: %s still receives jobs. Point its "
+                       "producers at the proxies, and run this command again",
+                       m->address);
     }
-    return left == 0 || archive_fail(&m->cli->error,
-                                     "do not disable beanstalkd yet: workers have reserved %" PRIu64
-                                     " of its jobs. Run this command again when they have finished",
-                                     left);
+    return left == 0 || CB_FAIL(&m->cli->error,
+                                "do not disable beanstalkd yet: workers have reserved %" PRIu64
+                                " of its jobs. Run this command again when they have finished",
+                                left);
 }
 
 static bool check_cancelled(const struct migration *m)
 {
     return m->uncancelled == 0 ||
-           archive_fail(&m->cli->error,
-                        "the cluster still has %" PRIu64 " job%s that clients deleted, as listed "
-                        "above. Find each with 'coolbeans jobs TUBE', delete it with 'coolbeans "
-                        "delete ID', and run this command again",
-                        m->uncancelled, ctl_text_plural(m->uncancelled));
+           CB_FAIL(&m->cli->error,
+                   "the cluster still has %" PRIu64 " job%s that clients deleted, as listed "
+                   "above. Find each with 'coolbeans jobs TUBE', delete it with 'coolbeans "
+                   "delete ID', and run this command again",
+                   m->uncancelled, ctl_text_plural(m->uncancelled));
 }
 
 static enum cli_exit run_finish(struct cli *cli)

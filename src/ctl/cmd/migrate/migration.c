@@ -28,17 +28,17 @@ static bool connect_old(struct migration *m)
     struct cb_buf *error = &m->cli->error;
     const char *failure = beanstalk_connect(&m->old, m->address, m->cli->timeout_ns);
     if (failure != NULL) {
-        return archive_fail(error,
-                            "cannot connect to beanstalkd at %s: %s. To load the binlog of a "
-                            "stopped beanstalkd, run 'coolbeans import DIR'",
-                            m->address, failure);
+        return CB_FAIL(error,
+                       "cannot connect to beanstalkd at %s: %s. To load the binlog of a "
+                       "stopped beanstalkd, run 'coolbeans import DIR'",
+                       m->address, failure);
     }
     if (!beanstalk_ask(&m->old, "coolbeans-cluster")) {
         return false;
     }
     if (beanstalk_said(&m->old, "OK")) {
-        return archive_fail(error, "%s is a coolbeans proxy; give the address of beanstalkd itself",
-                            m->address);
+        return CB_FAIL(error, "%s is a coolbeans proxy; give the address of beanstalkd itself",
+                       m->address);
     }
     return beanstalk_expect(&m->old, "UNKNOWN_COMMAND") && migration_refresh(m);
 }
@@ -94,10 +94,10 @@ bool migration_lock(struct migration *m)
         }
         progress_ns = m->server.deletes != deletes ? uv_hrtime() : progress_ns;
         if (uv_hrtime() - progress_ns > 2 * m->cli->timeout_ns) {
-            return archive_fail(&m->cli->error,
-                                "another 'coolbeans migrate', or another client, watches the tube "
-                                "%s on %s and makes no progress; stop it and try again",
-                                BEANSTALK_OWN_TUBE, m->address);
+            return CB_FAIL(&m->cli->error,
+                           "another 'coolbeans migrate', or another client, watches the tube "
+                           "%s on %s and makes no progress; stop it and try again",
+                           BEANSTALK_OWN_TUBE, m->address);
         }
         if (tries == 10) {
             fprintf(stderr, "waiting: another 'coolbeans migrate' is working on %s\n", m->address);
@@ -130,9 +130,9 @@ static bool check_durable(struct migration *m)
     uint64_t ignored;
     const struct wire_status *status = ctl_leader_status(m->leader);
     return status == NULL || !wire_status_find(status, "temporary", &ignored) ||
-           archive_fail(&m->cli->error,
-                        "this server is temporary, and would lose the migrated jobs when it stops; "
-                        "start it with a data directory (-b DIR)");
+           CB_FAIL(&m->cli->error,
+                   "this server is temporary, and would lose the migrated jobs when it stops; "
+                   "start it with a data directory (-b DIR)");
 }
 
 bool migration_reserve_ids(struct migration *m, uint64_t ids_below)
@@ -150,15 +150,14 @@ bool migration_reserve_ids(struct migration *m, uint64_t ids_below)
         return true;
     }
     if (ids_below == 0 && !m->knows_highest_id) {
-        return archive_fail(
-            error,
-            "cannot find the highest job id of %s, because it refuses puts. Run "
-            "'coolbeans migrate start %s --ids-below N' with an N above all its ids",
-            m->address, m->address);
+        return CB_FAIL(error,
+                       "cannot find the highest job id of %s, because it refuses puts. Run "
+                       "'coolbeans migrate start %s --ids-below N' with an N above all its ids",
+                       m->address, m->address);
     }
     if (ids_below != 0 && ids_below <= m->highest_id) {
-        return archive_fail(error, "%s has issued ids up to %" PRIu64 "; raise --ids-below",
-                            m->address, m->highest_id);
+        return CB_FAIL(error, "%s has issued ids up to %" PRIu64 "; raise --ids-below", m->address,
+                       m->highest_id);
     }
     ids_below = ids_below != 0 ? ids_below : default_ids_below(m->highest_id);
     return ctl_load_begin(m->leader, m->server.id, ids_below, false, CB_SPAN_NULL, &m->record);

@@ -67,10 +67,10 @@ static bool delete_contended(struct migration *m, uint64_t id, bool *is_gone)
             return old->fd >= 0;
         }
     }
-    return archive_fail(&m->cli->error,
-                        "job %" PRIu64 " is in the cluster, but a client of %s has reserved the "
-                        "original, so it may run twice",
-                        id, m->address);
+    return CB_FAIL(&m->cli->error,
+                   "job %" PRIu64 " is in the cluster, but a client of %s has reserved the "
+                   "original, so it may run twice",
+                   id, m->address);
 }
 
 /* `jobs` are the journal's jobs if this run has loaded them. Otherwise it is NULL, and a missing
@@ -135,8 +135,8 @@ static bool finish_last_batch(struct move *v)
 {
     struct migration *m = v->m;
     if (!journal_read_pending(&v->journal, &m->record)) {
-        return archive_fail(&m->cli->error,
-                            "a newer release of coolbeans began this migration; use that release");
+        return CB_FAIL(&m->cli->error,
+                       "a newer release of coolbeans began this migration; use that release");
     }
     warn_of_unreported_ids(v);
     return v->journal.n == 0 ||
@@ -208,8 +208,8 @@ static bool check_journal_is_ours(struct move *v, struct cb_span note)
         return is_certain;
     }
     return (is_found && cb_span_eq(cb_span(record.note, record.note_len), note)) ||
-           archive_fail(&m->cli->error, "another command has loaded jobs of %s at the same time",
-                        m->address);
+           CB_FAIL(&m->cli->error, "another command has loaded jobs of %s at the same time",
+                   m->address);
 }
 
 /* Afterwards, also after a failure, the journal lists the jobs that are known to have arrived. */
@@ -221,10 +221,10 @@ static bool load_batch(struct move *v)
     memset(v->new_ids, 0, sizeof(v->new_ids));
     for (uint32_t i = 0; i < b->n; i++) {
         if (b->jobs[i].body.len > CB_JOB_SIZE_MAX) {
-            return archive_fail(&m->cli->error,
-                                "job %" PRIu64 " is larger than the cluster's limit of 4 MiB; "
-                                "delete it with 'coolbeans delete %" PRIu64 " -a %s'",
-                                b->jobs[i].id, b->jobs[i].id, m->address);
+            return CB_FAIL(&m->cli->error,
+                           "job %" PRIu64 " is larger than the cluster's limit of 4 MiB; "
+                           "delete it with 'coolbeans delete %" PRIu64 " -a %s'",
+                           b->jobs[i].id, b->jobs[i].id, m->address);
         }
     }
     v->journal = (struct journal){

@@ -87,10 +87,10 @@ static bool check_export_record(struct migration *m)
     }
     return migration_find_highest_id(m) &&
            (m->highest_id + 1 < archive_skip_ids(next_id, ARCHIVE_ID_GAP) ||
-            archive_fail(&m->cli->error,
-                         "the cluster still has %" PRIu64
-                         " job%s that it has exported. " AFTER_AN_EXPORT,
-                         jobs, ctl_text_plural(jobs)));
+            CB_FAIL(&m->cli->error,
+                    "the cluster still has %" PRIu64
+                    " job%s that it has exported. " AFTER_AN_EXPORT,
+                    jobs, ctl_text_plural(jobs)));
 }
 
 struct copies {
@@ -122,10 +122,9 @@ static bool look_up(struct copies *c, const char *tube, uint64_t id)
     return batch_read_stats(&c->batch, &m->old, id, 1) && batch_read_bodies(&c->batch, &m->old) &&
            (c->batch.n == 0 || ctl_queue_jobs(&queue, &query, 1, compare, c)) &&
            (!c->is_found ||
-            archive_fail(&m->cli->error,
-                         "job %" PRIu64
-                         " of tube %s is both on %s and in the cluster. " AFTER_AN_EXPORT,
-                         id, tube, m->address));
+            CB_FAIL(&m->cli->error,
+                    "job %" PRIu64 " of tube %s is both on %s and in the cluster. " AFTER_AN_EXPORT,
+                    id, tube, m->address));
 }
 
 static bool look_up_first_jobs(void *data, const char *tube)

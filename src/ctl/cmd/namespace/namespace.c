@@ -29,8 +29,7 @@ static bool parse_cap(char *word, struct cb_policy *p, struct cb_buf *error)
     }
     cb_buf_append_str(error, "unknown key '");
     ctl_text_preview(error, key, key.len, CTL_TYPED_MAX);
-    cb_buf_append_str(error, "'; a namespace has max-jobs and max-bytes");
-    return false;
+    return CB_FAIL(error, "'; a namespace has max-jobs and max-bytes");
 }
 
 static bool parse_set(struct cli *cli, struct cb_command *out)

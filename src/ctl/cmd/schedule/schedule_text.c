@@ -48,8 +48,7 @@ static bool invalid(const char *what, const char *text, struct cb_span reason, s
 {
     cb_buf_printf(error, "invalid %s '", what);
     ctl_text_escape(error, cb_span_str(text), CTL_TYPED_MAX);
-    cb_buf_printf(error, "': %.*s", CTL_TEXT(reason));
-    return false;
+    return CB_FAIL(error, "': %.*s", CTL_TEXT(reason));
 }
 
 bool schedule_text_check_name(const char *name, struct cb_buf *error)
@@ -129,8 +128,7 @@ bool schedule_text_parse(const char *name,
     struct cb_schedule *out = &row->definition;
     uint32_t overlap = 0;
     if ((o->cron == NULL) == (o->every == NULL)) {
-        cb_buf_append_str(error, "give either --cron or --every");
-        return false;
+        return CB_FAIL(error, "give either --cron or --every");
     }
     *out = (struct cb_schedule){.name = cb_span_str(name),
                                 .tube = cb_span_str(o->tube),
@@ -185,9 +183,8 @@ static bool parse_line(const struct words *w,
         return false;
     }
     if (first == 0 || first != w->n - 1) {
-        cb_buf_append_str(error, "expected a name, options and a body, with quotes as in: "
-                                 "NAME --cron '0 2 * * *' --tube TUBE 'BODY'");
-        return false;
+        return CB_FAIL(error, "expected a name, options and a body, with quotes as in: "
+                              "NAME --cron '0 2 * * *' --tube TUBE 'BODY'");
     }
     if (!schedule_text_parse(argv[first], &options, zones, out, error)) {
         return false;
@@ -211,8 +208,7 @@ static bool add_line(struct words *w,
         return false;
     }
     if (w->n > 0 && file->n == CB_SCHEDULES_MAX) {
-        cb_buf_printf(error, "a cluster holds at most %d schedules", CB_SCHEDULES_MAX);
-        return false;
+        return CB_FAIL(error, "a cluster holds at most %d schedules", CB_SCHEDULES_MAX);
     }
     return w->n == 0 || parse_line(w, zones, &file->rows[file->n++], error);
 }

@@ -37,8 +37,7 @@ static bool read_cluster(struct serve *s, char own[static CB_ADDRESS_MAX])
         struct cb_addr a;
         const char *name = strsep(&address, "=");
         if (address == NULL || cb_addr_parse(&a, address) != CB_ADDR_OK || a.port == 0) {
-            cb_buf_printf(s->error, "--cluster: the entry of \"%s\" is not NAME=HOST:PORT", name);
-            return false;
+            return CB_FAIL(s->error, "--cluster: the entry of \"%s\" is not NAME=HOST:PORT", name);
         }
         if (strcmp(name, s->name) == 0) {
             cb_addr_format(&a, own);
@@ -63,9 +62,8 @@ static bool check_extra(const struct serve *s, const struct ctl_args *extra, con
         size_t len = strcspn(extra->v[i], "=");
         for (size_t k = 0; k < sizeof(owned) / sizeof(owned[0]) - may_listen; k++) {
             if (cb_span_eq(cb_span(extra->v[i], len), cb_span_str(owned[k]))) {
-                cb_buf_printf(s->error, "%s cannot set %s; use the options of serve itself", source,
-                              owned[k]);
-                return false;
+                return CB_FAIL(s->error, "%s cannot set %s; use the options of serve itself",
+                               source, owned[k]);
             }
         }
     }
@@ -140,8 +138,7 @@ open_listeners(struct serve *s, const struct cb_addr *a, char out[static CB_ADDR
         return false;
     }
     if (!cb_listen_describe(l->fds[0], out)) {
-        cb_buf_append_str(s->error, "the socket from the service manager is neither TCP nor unix");
-        return false;
+        return CB_FAIL(s->error, "the socket from the service manager is neither TCP nor unix");
     }
     return true;
 }
@@ -150,8 +147,7 @@ static bool become_user(const char *user, struct cb_buf *error)
 {
     const struct passwd *pw = user != NULL ? getpwnam(user) : NULL;
     if (user != NULL && pw == NULL) {
-        cb_buf_printf(error, "-u %s: there is no such user", user);
-        return false;
+        return CB_FAIL(error, "-u %s: there is no such user", user);
     }
     if (pw == NULL || pw->pw_uid == geteuid()) {
         return true;
@@ -160,9 +156,8 @@ static bool become_user(const char *user, struct cb_buf *error)
     gid_t gid = pw->pw_gid;
     if (setenv("HOME", pw->pw_dir, 1) != 0 || initgroups(user, gid) != 0 || setgid(gid) != 0 ||
         setuid(uid) != 0) {
-        cb_buf_printf(error, "cannot switch to user %s: %s; start as root, or leave out -u", user,
-                      strerror(errno));
-        return false;
+        return CB_FAIL(error, "cannot switch to user %s: %s; start as root, or leave out -u", user,
+                       strerror(errno));
     }
     return true;
 }

@@ -42,10 +42,9 @@ static bool exclude_beanstalkd(struct serve *s)
     if (errno != EAGAIN && errno != EACCES) {
         return serve_dir_fail(s, "lock", lock.text);
     }
-    cb_buf_printf(s->error,
-                  "a beanstalkd is running on %s; stop it first, or its jobs would run twice",
-                  s->served.dir);
-    return false;
+    return CB_FAIL(s->error,
+                   "a beanstalkd is running on %s; stop it first, or its jobs would run twice",
+                   s->served.dir);
 }
 
 /* `restore --data-dir DIR` writes a node's data to DIR itself. An empty queue would hide it. */
@@ -54,11 +53,10 @@ static bool check_is_no_node(const struct serve *s)
     if (!census_has_log(s->served.dir)) {
         return true;
     }
-    cb_buf_printf(s->error,
-                  "%s is a node's data directory, but serve keeps its node's data in %s; move the "
-                  "contents there while no node uses them",
-                  s->served.dir, s->node_dir.text);
-    return false;
+    return CB_FAIL(s->error,
+                   "%s is a node's data directory, but serve keeps its node's data in %s; move the "
+                   "contents there while no node uses them",
+                   s->served.dir, s->node_dir.text);
 }
 
 static bool make_home(const struct serve *s)
@@ -74,8 +72,7 @@ bool serve_dir_open(struct serve *s, const char *dir)
 {
     char absolute[PATH_MAX];
     if (!ctl_make_dir(dir, s->error)) {
-        cb_buf_append_str(s->error, "; name a writable directory with -b DIR");
-        return false;
+        return CB_FAIL(s->error, "; name a writable directory with -b DIR");
     }
     if (realpath(dir, absolute) == NULL) {
         return serve_dir_fail(s, "use", dir);

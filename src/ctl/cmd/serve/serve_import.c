@@ -121,25 +121,24 @@ static bool run_import(struct serve *s)
 static bool refuse_other_binlog(const struct serve *s)
 {
     const char *dir = s->served.dir;
-    cb_buf_printf(s->error,
-                  "%s has both coolbeans data and a binlog that was not imported, probably because "
-                  "beanstalkd ran there since. Each may have jobs that the other lacks, so keep "
-                  "both. To continue with beanstalkd's, move %s aside. To continue with those of "
-                  "coolbeans, move %s/binlog.* to another directory",
-                  dir, s->home.text, dir);
-    return false;
+    return CB_FAIL(
+        s->error,
+        "%s has both coolbeans data and a binlog that was not imported, probably because "
+        "beanstalkd ran there since. Each may have jobs that the other lacks, so keep "
+        "both. To continue with beanstalkd's, move %s aside. To continue with those of "
+        "coolbeans, move %s/binlog.* to another directory",
+        dir, s->home.text, dir);
 }
 
 /* An import creates a cluster, and other members may have one already. */
 static bool refuse_in_cluster(const struct serve *s)
 {
-    cb_buf_printf(s->error,
-                  "%s has a binlog, which only a single instance imports. If no member has jobs "
-                  "yet, start this one once with --name %s and without --cluster, then add the "
-                  "others. Otherwise move %s/binlog.* to another directory, start and add this "
-                  "member, and load its jobs with 'coolbeans import --add THAT_DIRECTORY'",
-                  s->served.dir, s->name, s->served.dir);
-    return false;
+    return CB_FAIL(s->error,
+                   "%s has a binlog, which only a single instance imports. If no member has jobs "
+                   "yet, start this one once with --name %s and without --cluster, then add the "
+                   "others. Otherwise move %s/binlog.* to another directory, start and add this "
+                   "member, and load its jobs with 'coolbeans import --add THAT_DIRECTORY'",
+                   s->served.dir, s->name, s->served.dir);
 }
 
 static bool import_once(struct serve *s, struct cb_span line, bool *has_imported)

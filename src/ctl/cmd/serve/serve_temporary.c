@@ -82,9 +82,8 @@ static void remove_abandoned(const char *parent)
 
 static bool fail(const struct serve *s, const char *parent)
 {
-    cb_buf_printf(s->error, "cannot create a directory in %s: %s; set TMPDIR to a writable one",
-                  parent, strerror(errno));
-    return false;
+    return CB_FAIL(s->error, "cannot create a directory in %s: %s; set TMPDIR to a writable one",
+                   parent, strerror(errno));
 }
 
 bool serve_temporary_open(struct serve *s)

@@ -100,8 +100,7 @@ bool supervisor_open(struct supervisor *s, struct cb_buf *error)
     fill_standard_streams();
     s->signals = open_signals();
     if (s->signals < 0 || !open_notifications(s)) {
-        cb_buf_printf(error, "cannot prepare to supervise the daemons: %s", strerror(errno));
-        return false;
+        return CB_FAIL(error, "cannot prepare to supervise the daemons: %s", strerror(errno));
     }
     return true;
 }

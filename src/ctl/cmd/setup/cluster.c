@@ -47,15 +47,13 @@ static bool add_founder(struct cli *cli, struct authority *a, const char *text)
     for (const struct holder *other = a->holders; h != NULL && other < h; other++) {
         if (strcmp(other->address.host, h->address.host) == 0 &&
             abs(other->address.port - h->address.port) < 3) {
-            cb_buf_printf(&cli->error,
-                          "%s and %s share a host, and each takes three ports in a row",
-                          other->name, h->name);
-            return false;
+            return CB_FAIL(&cli->error,
+                           "%s and %s share a host, and each takes three ports in a row",
+                           other->name, h->name);
         }
     }
     if (a->count > CB_CLUSTER_NODES_MAX) {
-        cb_buf_printf(&cli->error, "a cluster has at most %d nodes", CB_CLUSTER_NODES_MAX);
-        return false;
+        return CB_FAIL(&cli->error, "a cluster has at most %d nodes", CB_CLUSTER_NODES_MAX);
     }
     return h != NULL;
 }

@@ -39,8 +39,7 @@ static bool find_root(struct install *in)
 {
     const char *root = in->options->root;
     if (root != NULL && realpath(root, in->root.text) == NULL) {
-        cb_buf_printf(in->error, "--root %s: %s", root, strerror(errno));
-        return false;
+        return CB_FAIL(in->error, "--root %s: %s", root, strerror(errno));
     }
     in->config_dir = files_path("%s" CB_CONFIG_DIR, in->root.text);
     return true;
@@ -49,8 +48,7 @@ static bool find_root(struct install *in)
 static bool check_privileges(const struct install *in)
 {
     if (in->options->root == NULL && geteuid() != 0) {
-        cb_buf_append_str(in->error, "only root can install a host's bundle; use sudo");
-        return false;
+        return CB_FAIL(in->error, "only root can install a host's bundle; use sudo");
     }
     return true;
 }
@@ -73,8 +71,7 @@ static bool lock(const struct install *in)
     files_make_parents(files_path("%s/", in->config_dir.text).text);
     int fd = open(in->config_dir.text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX) != 0) {
-        cb_buf_printf(in->error, "cannot lock %s: %s", in->config_dir.text, strerror(errno));
-        return false;
+        return CB_FAIL(in->error, "cannot lock %s: %s", in->config_dir.text, strerror(errno));
     }
     return true;
 }
@@ -321,8 +318,7 @@ static bool install_for_user(struct install *in)
                            ? bundle_host_path(in->config_dir.text, TLS_ROLE_OPERATOR)
                            : bundle_user_path();
     if (path.text[0] == '\0') {
-        cb_buf_append_str(in->error, "HOME is not set; name the bundle in COOLBEANS_IDENTITY");
-        return false;
+        return CB_FAIL(in->error, "HOME is not set; name the bundle in COOLBEANS_IDENTITY");
     }
     struct cb_buf text = CB_BUF_NULL;
     compose_operator(in, in->options->mode != NULL ? in->options->mode : "", &text);
@@ -341,8 +337,7 @@ static bool install_list(struct install *in, struct cb_span list)
 {
     struct cb_buf texts[TLS_ROLE_NODE + 1] = {0};
     if (in->options->mode != NULL || in->options->is_fresh) {
-        cb_buf_append_str(in->error, "--tls-mode and --fresh need a bundle, not a revocation list");
-        return false;
+        return CB_FAIL(in->error, "--tls-mode and --fresh need a bundle, not a revocation list");
     }
     bool ok = find_root(in) && check_privileges(in) && lock(in);
     for (enum tls_role role = TLS_ROLE_NODE; ok && role >= TLS_ROLE_PROXY; role--) {
@@ -382,10 +377,9 @@ static void install_fini(void *data)
 static bool install_bundle(struct install *in, struct cb_span text)
 {
     if (!bundle_parse(&in->bundle, text)) {
-        cb_buf_printf(in->error,
-                      "%s is not a complete bundle or revocation list from 'coolbeans cluster'",
-                      in->bundle_path);
-        return false;
+        return CB_FAIL(in->error,
+                       "%s is not a complete bundle or revocation list from 'coolbeans cluster'",
+                       in->bundle_path);
     }
     bool is_for_host =
         in->bundle.parts[TLS_ROLE_NODE].pem.len > 0 || in->bundle.parts[TLS_ROLE_PROXY].pem.len > 0;

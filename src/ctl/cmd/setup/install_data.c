@@ -124,8 +124,7 @@ static bool move_contents(const char *dir, struct cb_buf *error)
     struct stat owner;
     if (stat(dir, &owner) != 0 || (errno = cb_file_make_dir(aside.text, 0700)) != 0 ||
         (geteuid() == 0 && chown(aside.text, owner.st_uid, owner.st_gid) != 0)) {
-        cb_buf_printf(error, "cannot create %s: %s", aside.text, strerror(errno));
-        return false;
+        return CB_FAIL(error, "cannot create %s: %s", aside.text, strerror(errno));
     }
     return move_into(dir, "state", aside.text, error) && move_into(dir, "raft", aside.text, error);
 }
@@ -156,9 +155,8 @@ static bool create_directory(const char *dir, struct cb_buf *error)
     files_make_parents(dir);
     if (user == NULL || (errno = cb_file_make_dir(dir, 0700)) != 0 ||
         chown(dir, user->pw_uid, user->pw_gid) != 0) {
-        cb_buf_printf(error, "cannot create %s for the user " INSTALL_USER ": %s", dir,
-                      strerror(errno));
-        return false;
+        return CB_FAIL(error, "cannot create %s for the user " INSTALL_USER ": %s", dir,
+                       strerror(errno));
     }
     return true;
 }

@@ -25,12 +25,11 @@ static bool trusts_another_ca(const struct install_daemon *d)
 static bool check_ca(const struct install *in, const struct install_daemon *d)
 {
     if (trusts_another_ca(d)) {
-        cb_buf_printf(in->error,
-                      "this host's %s trusts another CA than the bundle's. To keep the cluster, "
-                      "also if its CA directory is lost, follow \"Changing the CA\" in "
-                      "SECURITY.md. To move this host to another cluster, add --fresh",
-                      tls_role_name(d->role));
-        return false;
+        return CB_FAIL(in->error,
+                       "this host's %s trusts another CA than the bundle's. To keep the cluster, "
+                       "also if its CA directory is lost, follow \"Changing the CA\" in "
+                       "SECURITY.md. To move this host to another cluster, add --fresh",
+                       tls_role_name(d->role));
     }
     return true;
 }
@@ -70,13 +69,12 @@ static bool check_data_dir(const struct install *in)
     if (install_data_exists(dir) || !install_data_exists(usual.text)) {
         return true;
     }
-    cb_buf_printf(
+    return CB_FAIL(
         in->error,
         "data-dir %s is empty, but the node has data in %s. If that is an outdated copy, rename "
         "it. Otherwise move it first: sudo "
         "systemctl stop coolbeans-node && sudo mkdir -p %s && sudo mv %s/state %s/raft %s",
         dir, usual.text, dir, usual.text, usual.text, dir);
-    return false;
 }
 
 static bool refuse(const struct install *in, const struct install_data *data)
@@ -93,18 +91,16 @@ static bool refuse(const struct install *in, const struct install_data *data)
     } else if (!node->has_tls && has_bundles_name(node)) {
         cb_buf_append_str(in->error, ". To keep its cluster and enable TLS, add --tls-mode allow");
     }
-    cb_buf_append_str(in->error, ". To set the data aside, add --fresh");
-    return false;
+    return CB_FAIL(in->error, ". To set the data aside, add --fresh");
 }
 
 static bool approve_reset(struct install *in, const struct install_data *data)
 {
     if (data->is_running && (!data->is_known || !in->node->has_unit)) {
-        cb_buf_printf(in->error,
-                      "nothing was changed: the node is running, and %s. Stop it first%s",
-                      describe(in, data).text,
-                      in->node->has_unit ? ": sudo systemctl stop coolbeans-node" : "");
-        return false;
+        return CB_FAIL(in->error,
+                       "nothing was changed: the node is running, and %s. Stop it first%s",
+                       describe(in, data).text,
+                       in->node->has_unit ? ": sudo systemctl stop coolbeans-node" : "");
     }
     if (!install_host_check(in)) {
         return false;

@@ -75,21 +75,19 @@ bool install_tarball_find(struct install *in)
     }
     const char *obstacle = find_obstacle(dir.text);
     if (obstacle != NULL) {
-        cb_buf_printf(in->error,
-                      "nothing was changed: the services cannot run from %s, because %s. Unpack "
-                      "the tarball in " TEMPLATE_PREFIX " and run this command from there",
-                      dir.text, obstacle);
-        return false;
+        return CB_FAIL(in->error,
+                       "nothing was changed: the services cannot run from %s, because %s. Unpack "
+                       "the tarball in " TEMPLATE_PREFIX " and run this command from there",
+                       dir.text, obstacle);
     }
     for (enum tls_role role = TLS_ROLE_PROXY; role <= TLS_ROLE_NODE; role++) {
         if (role != TLS_ROLE_OPERATOR && in->bundle.parts[role].pem.len > 0 &&
             is_foreign_unit(role)) {
-            cb_buf_printf(in->error,
-                          "nothing was changed: coolbeans-%s.service is masked or belongs to "
-                          "another installation; see 'systemctl cat coolbeans-%s'. Remove that "
-                          "installation, or use its own 'coolbeans install'",
-                          tls_role_name(role), tls_role_name(role));
-            return false;
+            return CB_FAIL(in->error,
+                           "nothing was changed: coolbeans-%s.service is masked or belongs to "
+                           "another installation; see 'systemctl cat coolbeans-%s'. Remove that "
+                           "installation, or use its own 'coolbeans install'",
+                           tls_role_name(role), tls_role_name(role));
         }
     }
     in->tarball = dir;
@@ -167,8 +165,7 @@ static bool sync_programs(const struct install *in)
         struct path dir = files_path("%s/%s", in->tarball.text, folders[i]);
         int err = nftw(dir.text, sync_entry, 4, FTW_PHYS);
         if (err > 0) {
-            cb_buf_printf(in->error, "cannot sync %s: %s", dir.text, strerror(err));
-            return false;
+            return CB_FAIL(in->error, "cannot sync %s: %s", dir.text, strerror(err));
         }
     }
     return true;

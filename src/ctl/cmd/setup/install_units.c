@@ -62,11 +62,10 @@ bool install_units_do(const char *verb, enum tls_role role, struct cb_buf *error
 {
     printf("systemctl %s coolbeans-%s\n", verb, tls_role_name(role));
     if (!systemctl(verb, unit_of(role).text, false)) {
-        cb_buf_printf(error,
-                      "systemctl %s failed; see 'journalctl -u coolbeans-%s', then run this "
-                      "command again",
-                      verb, tls_role_name(role));
-        return false;
+        return CB_FAIL(error,
+                       "systemctl %s failed; see 'journalctl -u coolbeans-%s', then run this "
+                       "command again",
+                       verb, tls_role_name(role));
     }
     if (strcmp(verb, "enable") == 0) { /* systemctl does not sync its link */
         (void)!cb_file_sync("/etc/systemd/system/multi-user.target.wants");
@@ -77,8 +76,7 @@ bool install_units_do(const char *verb, enum tls_role role, struct cb_buf *error
 bool install_units_reload_files(struct cb_buf *error)
 {
     if (!systemctl("daemon-reload", NULL, false)) {
-        cb_buf_append_str(error, "systemctl daemon-reload failed");
-        return false;
+        return CB_FAIL(error, "systemctl daemon-reload failed");
     }
     return true;
 }

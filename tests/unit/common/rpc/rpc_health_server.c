@@ -90,7 +90,6 @@ int main(void)
 {
     static const struct rpc_method echo = {
         .path = "/t/Echo",
-        .kind = RPC_BIDI,
         .on_stream = on_echo,
     };
     uint16_t port = 0;

@@ -77,8 +77,7 @@ static void pass(const struct end *from, const struct end *to, size_t len)
 
 static int begin(void **state)
 {
-    static const struct rpc_method method = {
-        .path = PATH, .kind = RPC_BIDI, .on_stream = on_stream};
+    static const struct rpc_method method = {.path = PATH, .on_stream = on_stream};
     (void)state;
     fixture_open(&f, &method, 1, NULL);
     client.stream = rpc_client_stream(f.client, PATH, &callbacks, &client);

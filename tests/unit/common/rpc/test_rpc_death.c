@@ -57,7 +57,7 @@ static void on_stream(void *ctx, struct rpc_stream *s)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/t/Stream", .kind = RPC_BIDI, .on_stream = on_stream},
+    {.path = "/t/Stream", .on_stream = on_stream},
 };
 
 /* Serves until it is killed. */
@@ -236,7 +236,6 @@ static void server_with_a_frozen_client(void **state)
     (void)state;
     static const struct rpc_method flood_method = {
         .path = "/t/Flood",
-        .kind = RPC_BIDI,
         .ctx = &closed,
         .on_stream = on_flood,
     };

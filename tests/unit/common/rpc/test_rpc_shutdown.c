@@ -67,8 +67,8 @@ static void on_hold(void *ctx, struct rpc_call *call, struct cb_span request)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/t/Stream", .kind = RPC_BIDI, .on_stream = on_stream},
-    {.path = "/t/Hold", .kind = RPC_UNARY, .on_call = on_hold},
+    {.path = "/t/Stream", .on_stream = on_stream},
+    {.path = "/t/Hold", .on_call = on_hold},
 };
 
 static int setup(void **state)

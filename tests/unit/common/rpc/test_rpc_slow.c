@@ -154,9 +154,9 @@ static void on_hold(void *ctx, struct rpc_call *call, struct cb_span request)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/t/Echo", .kind = RPC_BIDI, .on_stream = on_stream},
-    {.path = "/t/Large", .kind = RPC_UNARY, .on_call = on_large},
-    {.path = "/t/Hold", .kind = RPC_UNARY, .on_call = on_hold},
+    {.path = "/t/Echo", .on_stream = on_stream},
+    {.path = "/t/Large", .on_call = on_large},
+    {.path = "/t/Hold", .on_call = on_hold},
 };
 
 struct slow {

@@ -135,9 +135,9 @@ static void on_refuse(void *ctx, struct rpc_stream *s)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/t/Echo", .kind = RPC_BIDI, .on_stream = on_echo},
-    {.path = "/t/Count", .kind = RPC_BIDI, .on_stream = on_count},
-    {.path = "/t/Refuse", .kind = RPC_BIDI, .on_stream = on_refuse},
+    {.path = "/t/Echo", .on_stream = on_echo},
+    {.path = "/t/Count", .on_stream = on_count},
+    {.path = "/t/Refuse", .on_stream = on_refuse},
 };
 
 static void limit_older_clients(struct fixture *f)

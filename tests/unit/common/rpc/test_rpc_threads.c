@@ -120,8 +120,7 @@ static void set_threads(struct fixture *fixture)
 
 static void begin(bool churn)
 {
-    static const struct rpc_method method = {
-        .path = PATH, .kind = RPC_BIDI, .on_stream = on_stream};
+    static const struct rpc_method method = {.path = PATH, .on_stream = on_stream};
     char target[32];
     has_churn = churn;
     opened = closed = received = 0;

@@ -71,11 +71,9 @@ static void on_stream(void *ctx, struct rpc_stream *s)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/t/Echo", .kind = RPC_UNARY, .on_call = on_echo},
-    {.path = "/t/Hold", .kind = RPC_UNARY, .on_call = on_hold},
-    {.path = "/t/Refuse", .kind = RPC_UNARY, .on_call = on_refuse},
-    {.path = "/t/Large", .kind = RPC_UNARY, .on_call = on_large},
-    {.path = "/t/Stream", .kind = RPC_BIDI, .on_stream = on_stream},
+    {.path = "/t/Echo", .on_call = on_echo},       {.path = "/t/Hold", .on_call = on_hold},
+    {.path = "/t/Refuse", .on_call = on_refuse},   {.path = "/t/Large", .on_call = on_large},
+    {.path = "/t/Stream", .on_stream = on_stream},
 };
 
 static int setup(void **state)

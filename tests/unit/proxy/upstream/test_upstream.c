@@ -169,14 +169,9 @@ static int setup(void **state)
     assert_int_equal(uv_timer_start(&r.wake, on_wake, 10, 10), 0);
     r.rpc = rpc_create(&r.loop);
     r.server = rpc_server_create(r.rpc);
-    const struct rpc_method methods[] = {{.path = "/coolbeans.v1.Queue/Session",
-                                          .kind = RPC_BIDI,
-                                          .ctx = &r,
-                                          .on_stream = node_stream},
-                                         {.path = "/coolbeans.v1.Queue/Watch",
-                                          .kind = RPC_BIDI,
-                                          .ctx = &r,
-                                          .on_stream = node_watch}};
+    const struct rpc_method methods[] = {
+        {.path = "/coolbeans.v1.Queue/Session", .ctx = &r, .on_stream = node_stream},
+        {.path = "/coolbeans.v1.Queue/Watch", .ctx = &r, .on_stream = node_watch}};
     rpc_server_add(r.server, methods, 2);
     assert_int_equal(rpc_server_listen(r.server, "127.0.0.1:0", &port, &error), RPC_LISTEN_OK);
     rpc_server_start(r.server);
