@@ -2,7 +2,9 @@
 """Checks the help of every command, and the suggestions for mistyped names."""
 
 import json
+import os
 import re
+import tempfile
 
 from cbtest import testing
 from cbtest.testing import check, equal
@@ -40,6 +42,13 @@ def typos_get_a_suggestion(options):
         check(done.returncode == 2 and hint in done.stderr, f"{typed!r}: {done}")
 
 
+def dev_refuses_an_address_that_it_cannot_use(options):
+    with tempfile.TemporaryDirectory() as folder:
+        for address in f"unix:{folder}/socket", "127.0.0.1:0":
+            equal(run(options, "dev", "--dir", folder, "--listen", address).returncode, 2, f"the exit status for {address}")
+        equal(os.listdir(folder), [], "what it has stored")
+
+
 if __name__ == "__main__":
     testing.main([help_is_wrapped_and_has_examples, the_overview_fits_a_screen_and_names_every_command,
-                  typos_get_a_suggestion])
+                  typos_get_a_suggestion, dev_refuses_an_address_that_it_cannot_use])

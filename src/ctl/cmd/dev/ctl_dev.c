@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/sys/cb_addr.h"
 #include "ctl/cli/cli.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
@@ -101,6 +102,10 @@ static enum cli_exit run(struct cli *cli)
     ctl_default_dir(default_dir);
     o.is_dir_default = o.dir == NULL;
     o.dir = o.is_dir_default ? default_dir : o.dir;
+    struct cb_addr at;
+    if (o.listen != NULL && (cb_addr_parse(&at, o.listen) != CB_ADDR_OK || at.port == 0)) {
+        return cli_usage(cli, "--listen needs a TCP port other than 0");
+    }
     if (verb == NULL) {
         return o.nodes % 2 == 1
                    ? start(&o, &cli->error)
