@@ -132,7 +132,14 @@ void bench_report_text(const struct bench_report *r, struct cb_buf *out)
 
 /* ---- for programs ---- */
 
-/* No text here needs an escape: tubes, addresses, and what was checked when it was kept. */
+/* The path of a unix socket can have any byte. No other text here needs an escape. */
+static void json_address(const char *address, struct cb_buf *out)
+{
+    for (const uint8_t *c = (const uint8_t *)address; *c != 0; c++) {
+        cb_buf_printf(out, *c < ' ' || *c == '"' || *c == '\\' ? "\\u%04x" : "%c", *c);
+    }
+}
+
 static void json_command(const struct bench_figures *f, enum bench_op op, struct cb_buf *out)
 {
     const struct bench_hist *h = &f->hists[op];
@@ -196,10 +203,10 @@ static void json_servers(const struct bench_cpu *c, struct cb_buf *out)
 
 void bench_report_json(const struct bench_report *r, struct cb_buf *out)
 {
-    cb_buf_printf(out,
-                  "{\"command\": \"%s\",\n \"address\": \"%s\",\n \"tube\": \"%s\",\n"
-                  " \"seconds\": %.3f,\n",
-                  r->command, r->plan->address, r->plan->tube, bench_figures_seconds(r->figures));
+    cb_buf_printf(out, "{\"command\": \"%s\",\n \"address\": \"", r->command);
+    json_address(r->plan->address, out);
+    cb_buf_printf(out, "\",\n \"tube\": \"%s\",\n \"seconds\": %.3f,\n", r->plan->tube,
+                  bench_figures_seconds(r->figures));
     json_commands(r->figures, out);
     json_slices(&r->figures->series, out);
     json_errors(r->figures, out);

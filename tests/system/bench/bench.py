@@ -6,6 +6,7 @@ import os
 import signal
 import socket
 import subprocess
+import tempfile
 import threading
 import time
 
@@ -20,9 +21,9 @@ DELAY_S, STALL_S = 0.02, 0.5
 class Mock:
     """Answers the puts of one connection at a time, each after DELAY_S; put number `stalls_at` after STALL_S."""
 
-    def __init__(self, stalls_at=-1, refuses=False):
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+    def __init__(self, stalls_at=-1, refuses=False, path=None):
+        self.listener = socket.create_server(path or ("127.0.0.1", 0), family=socket.AF_UNIX if path else socket.AF_INET)
+        self.address = f"unix:{path}" if path else f"127.0.0.1:{self.listener.getsockname()[1]}"
         self.puts, self.stalls_at, self.refuses = 0, stalls_at, refuses
         threading.Thread(target=self.serve, daemon=True).start()
 
@@ -59,10 +60,13 @@ def delays_of_a_known_server(options):
 
 
 def errors_are_counted(options):
-    words = generator.command(options.bin, Mock(refuses=True).address, "put", "--producers", 1, "--jobs", 3,
-                              "--keep", "--json")
-    done = subprocess.run(words, capture_output=True, text=True, timeout=30, check=False)
-    equal((done.returncode, json.loads(done.stdout)["replies"]), (1, {"put OUT_OF_MEMORY": 3}), "exit status, replies")
+    with tempfile.TemporaryDirectory() as folder:
+        mock = Mock(refuses=True, path=f'{folder}/needs "\\ escapes')
+        words = generator.command(options.bin, mock.address, "put", "--producers", 1, "--jobs", 3, "--keep", "--json")
+        done = subprocess.run(words, capture_output=True, text=True, timeout=30, check=False)
+    report = json.loads(done.stdout)
+    equal((done.returncode, report["address"], report["replies"]), (1, mock.address, {"put OUT_OF_MEMORY": 3}),
+          "exit status, address, replies")
 
 
 class LateCloser(Mock):
