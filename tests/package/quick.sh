@@ -72,8 +72,10 @@ own_disk()
 {
     say 'the jobs move to another directory'
     echo 'data-dir = /mnt/ssd/node' >>"$WORK/a/etc/coolbeans/node.conf"
+    on a 'install -d -o coolbeans -g coolbeans /var/lib/coolbeans/node/history'
     refused a 'coolbeans install prod/n1.bundle' 'move it first'
     on a "$(sed -n 's/.*move it first: //p' "$WORK/said")"
+    on a 'test -d /mnt/ssd/node/history'
     on a 'coolbeans cluster renew --dir prod; coolbeans install prod/n1.bundle' >"$WORK/said"
     refused a 'systemctl is-active coolbeans-node' inactive
     on a 'systemctl start coolbeans-node' >"$WORK/said"

@@ -69,12 +69,14 @@ static bool check_data_dir(const struct install *in)
     if (install_data_exists(dir) || !install_data_exists(usual.text)) {
         return true;
     }
+    struct path history = files_path(" %s/history", usual.text);
     return CB_FAIL(
         in->error,
         "data-dir %s is empty, but the node has data in %s. If that is an outdated copy, rename "
         "it. Otherwise move it first: sudo "
-        "systemctl stop coolbeans-node && sudo mkdir -p %s && sudo mv %s/state %s/raft %s",
-        dir, usual.text, dir, usual.text, usual.text, dir);
+        "systemctl stop coolbeans-node && sudo mkdir -p %s && sudo mv %s/state %s/raft%s %s",
+        dir, usual.text, dir, usual.text, usual.text,
+        files_exist(history.text + 1) ? history.text : "", dir);
 }
 
 static bool refuse(const struct install *in, const struct install_data *data)
