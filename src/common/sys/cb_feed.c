@@ -1,9 +1,10 @@
 #include "common/sys/cb_feed.h"
 
 #include <fcntl.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#include "common/sys/cb_parcel.h"
 
 bool cb_feed_open(struct cb_feed *f, int listener)
 {
@@ -18,22 +19,6 @@ bool cb_feed_open(struct cb_feed *f, int listener)
     return true;
 }
 
-static void pass(int feed, int connection)
-{
-    char byte = 0;
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(connection))] = {0};
-    struct iovec data = {.iov_base = &byte, .iov_len = 1};
-    struct msghdr message = {.msg_iov = &data,
-                             .msg_iovlen = 1,
-                             .msg_control = control,
-                             .msg_controllen = sizeof(control)};
-    *CMSG_FIRSTHDR(&message) = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof(connection)),
-                                                .cmsg_level = SOL_SOCKET,
-                                                .cmsg_type = SCM_RIGHTS};
-    memcpy(control + CMSG_LEN(0), &connection, sizeof(connection));
-    (void)sendmsg(feed, &message, MSG_NOSIGNAL); /* else the client sees a closed connection */
-}
-
 /* While the feed is full, connections wait in the listener's backlog. */
 struct pollfd cb_feed_step(const struct cb_feed *f)
 {
@@ -43,7 +28,8 @@ struct pollfd cb_feed_step(const struct cb_feed *f)
     }
     int connection = accept4(f->listener, NULL, NULL, SOCK_CLOEXEC);
     if (connection >= 0) {
-        pass(f->parent_end, connection);
+        /* After a failure the client sees a closed connection. */
+        (void)!cb_parcel_send(f->parent_end, "C", &connection, 1);
         (void)close(connection);
     }
     return (struct pollfd){.fd = f->listener, .events = POLLIN};

@@ -13,7 +13,7 @@ struct service_dial;
 
 struct service_dial *service_dial_create(struct rpc *rpc, const struct cb_clock *clock);
 void service_dial_call(struct service_dial *d, const struct peers_call *call);
-/* The next call to an address that has failed does not wait for the end of gRPC's backoff. */
+/* The next call to an address that has failed does not wait for the end of the backoff. */
 void service_dial_forget_failures(struct service_dial *d);
 /* Before rpc_close, which waits for what is under way to fail. */
 void service_dial_destroy(struct service_dial *d);
