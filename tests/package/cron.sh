@@ -34,7 +34,7 @@ follow_the_guide()
     page "$SECTION" 2 >"$WORK/a/etc/systemd/system/report.service"
     # shellcheck disable=SC2016 # the machine expands it
     install -m 755 <(echo 'echo "run by $USER"; until [ -e go ]; do sleep 0.1; done; exit "$(cat go)"') "$WORK/a/srv/app/make-report"
-    on a "systemd-analyze verify report.service; $(page "$SECTION" 3 | sed 's/^sudo //')" >"$WORK/said"
+    on a "systemd-analyze verify report.service; $(page "$SECTION" 3)" >"$WORK/said"
 }
 
 a_stop_lets_the_job_finish()
@@ -61,8 +61,7 @@ a_killed_worker_returns()
     wait_for 'grep -q "run by app" report-*.log'
 }
 
-IMAGE=$KEPT/debian-systemd.tar
-machine_image "$IMAGE" systemd-sysv
+use_image sudo
 machine_make a
 install_programs "$2"
 machine_boot a

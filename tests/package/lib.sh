@@ -115,6 +115,13 @@ make()
     fi
 }
 
+# use_image PACKAGE...: the machines get systemd and these. Tests share an image only if they name the same packages.
+use_image()
+{
+    IMAGE=$KEPT/debian-$(cksum <<<"$*" | cut -d ' ' -f 1).tar
+    machine_image "$IMAGE" systemd-sysv "$@"
+}
+
 # prepare [PACKAGES_DIR]: the packages in two versions, and a Debian that has what they depend on, since its machines have no way out.
 prepare()
 {
@@ -122,6 +129,5 @@ prepare()
     build "$@"
     build_newer
     mapfile -t depends < <(dependencies "$WORK"/*.deb)
-    IMAGE=$KEPT/debian-$(cksum <<<"${depends[*]}" | cut -d ' ' -f 1).tar
-    machine_image "$IMAGE" systemd-sysv needrestart debconf beanstalkd "${depends[@]}"
+    use_image needrestart debconf beanstalkd "${depends[@]}"
 }

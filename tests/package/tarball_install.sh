@@ -70,8 +70,7 @@ remove()
 }
 
 [ $# = 2 ] || "$ROOT/scripts/package" --tarball
-IMAGE=$KEPT/debian-systemd.tar
-machine_image "$IMAGE" systemd-sysv sudo
+use_image sudo
 machine_make a
 mkdir -p "$WORK/a/srv/packages"
 cp "$(tarball_in "${2-$ROOT/build/packages}" "$(dpkg --print-architecture)")"{,.sha256} "$WORK/a/srv/packages/"
