@@ -22,7 +22,8 @@ class Mock:
     """Answers the puts of one connection at a time, each after DELAY_S; put number `stalls_at` after STALL_S."""
 
     def __init__(self, stalls_at=-1, refuses=False, path=None):
-        self.listener = socket.create_server(path or ("127.0.0.1", 0), family=socket.AF_UNIX if path else socket.AF_INET)
+        family = socket.AF_UNIX if path else socket.AF_INET
+        self.listener = socket.create_server(path or ("127.0.0.1", 0), family=family)
         self.address = f"unix:{path}" if path else f"127.0.0.1:{self.listener.getsockname()[1]}"
         self.puts, self.stalls_at, self.refuses = 0, stalls_at, refuses
         threading.Thread(target=self.serve, daemon=True).start()

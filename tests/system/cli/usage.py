@@ -45,7 +45,7 @@ def typos_get_a_suggestion(options):
 def dev_refuses_an_address_that_it_cannot_use(options):
     with tempfile.TemporaryDirectory() as folder:
         for address in f"unix:{folder}/socket", "127.0.0.1:0":
-            equal(run(options, "dev", "--dir", folder, "--listen", address).returncode, 2, f"the exit status for {address}")
+            equal(run(options, "dev", "--dir", folder, "--listen", address).returncode, 2, address)
         equal(os.listdir(folder), [], "what it has stored")
 
 
