@@ -88,6 +88,7 @@ struct app {
     uint32_t probed_number;
     uint32_t place;
     uint64_t refused_id; /* a ready job that this round of the drain could not reserve */
+    unsigned refusals;   /* rounds in a row that have ended with such a job */
 };
 
 struct sim_apps {

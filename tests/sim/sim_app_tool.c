@@ -111,14 +111,17 @@ static void on_cleared(struct app *a, const struct app_reply *r)
     peek(a, on_found);
 }
 
-/* A job may return late, from a proxy whose end is not noticed yet. */
+/* A job may return late, from a proxy whose end is not noticed yet, and until then it blocks its
+ * group. One round can take all of the quiet time if no proxy runs, so refusals count in rounds. */
 static void end_round(struct app *a)
 {
     uint64_t quiet_ns = SECONDS(4) + a->sim->options.session_timeout_ns;
+    a->refusals = a->refused_id != 0 ? a->refusals + 1 : 0;
     if (a->style == CLEARS) {
         app_close(a);
         app_after(a, SECONDS(1), SECONDS(10), clear);
-    } else if (sim_now(a->sim) < a->job_ns + quiet_ns) {
+    } else if (sim_now(a->sim) < a->job_ns + quiet_ns ||
+               (a->refusals > 0 && a->refusals * SECONDS(1) < quiet_ns)) {
         app_after(a, SECONDS(1), SECONDS(1), clear);
     } else if (a->refused_id != 0) {
         sim_fail(a->sim, "P31",
