@@ -5,6 +5,7 @@ import collections
 import contextlib
 import dataclasses
 import fnmatch
+import itertools
 import json
 import pathlib
 import sys
@@ -34,7 +35,7 @@ def all_checks() -> Iterator[Check]:
     # Without -FA, the list would have the fixtures of other labels too.
     listing = output_of(*ctest("release", "-C", "long", "--show-only=json-v1", "-L", "^long$", "-FA", ".*"))
     for test in json.loads(listing)["tests"]:
-        yield Check(f"long/{test['name']}", ctest("release", "-C", "long", "-R", f"^{test['name']}$"), "release")
+        yield Check(f"long/{test['name']}", ctest("release", "-C", "long", "-j3"), "release", is_ctest_test=True)
     yield Check("build/image", ["tests/package/image.sh", "build/image"])
     yield Check("build/source", ["tests/package/source.sh", "build/source"])
     yield Check("build/source-as-ubuntu", ["tests/package/source.sh", "build/source", "--as-ubuntu"])
@@ -70,25 +71,37 @@ class Release:
         return self.result(check).outcome != PASSED and not (path.exists() and path.stat().st_mtime > self.began)
 
     def run(self, checks: list[Check]) -> None:
-        for check in checks:
+        for name, group in itertools.groupby(checks, lambda check: check.group):
             # The checks of one group share folders and ports.
-            with locked(self.folder / f"{check.group}.running", waits=False) as has_lock:
-                if has_lock and self.is_due(check):
-                    self.run_one(check)
+            with locked(self.folder / f"{name}.running", waits=False) as has_lock:
+                due = [check for check in group if has_lock and self.is_due(check)]
+                if due and due[0].is_ctest_test:
+                    self.run_tests(due)
+                else:
+                    for check in due:
+                        self.run_one(check)
+
+    def run_tests(self, checks: list[Check]) -> None:
+        log = self.folder / checks[0].group / time.strftime("%Y%m%d-%H%M%S.log")
+        print(f"{time.strftime('%H:%M')} {len(checks)} tests of {checks[0].group}; see {log}", flush=True)
+        self.runner.run_tests(checks, log, lambda check, outcome, seconds: self.record(check, outcome, seconds, log))
 
     def run_one(self, check: Check) -> None:
         print(f"{time.strftime('%H:%M')} {check.name}", flush=True)
-        began, earlier = time.monotonic(), self.result(check)
-        if earlier.outcome == FAILED and self.file(check, "log").exists():  # the only trace of a flaky test
-            self.file(check, "log").replace(self.file(check, f"failure-{earlier.failures}.log"))
-        outcome = self.runner.run(check, self.file(check, "log"))
-        result = Result(outcome, round(time.monotonic() - began), earlier.failures + (outcome == FAILED))
+        began, earlier, log = time.monotonic(), self.result(check), self.file(check, "log")
+        if earlier.outcome == FAILED and log.exists():  # the only trace of a flaky test
+            log.replace(self.file(check, f"failure-{earlier.failures}.log"))
+        outcome = self.runner.run(check, log)
+        self.record(check, outcome, time.monotonic() - began, log)
+
+    def record(self, check: Check, outcome: str, seconds: float, log: pathlib.Path) -> None:
+        result = Result(outcome, round(seconds), self.result(check).failures + (outcome == FAILED))
         if self.read_commit() != self.commit:
             sys.exit(f"release: the source changed during {check.name}, so its result does not count")
         self.file(check, "new").write_text(json.dumps(dataclasses.asdict(result)))
         self.file(check, "new").replace(self.file(check, "json"))
-        if result.outcome != PASSED:
-            print(f"      {result.outcome}; see {self.file(check, 'log')}", flush=True)
+        if outcome != PASSED:
+            print(f"      {check.name} {outcome}; see {log}", flush=True)
 
     def report(self, checks: list[Check], shows_all: bool) -> bool:
         """Returns true if all have passed."""

@@ -97,6 +97,24 @@ class Release(Scripted):
         self.assertEqual(self.release(), (1, []))
         self.assertEqual(self.results().result(self.known[0]).outcome, release.SKIPPED)
 
+    def test_the_tests_of_one_ctest_run_side_by_side_and_each_has_its_result(self):
+        # Each of the first two waits for the other.
+        scripts = {"one": "touch 1; until test -e 2; do sleep 0.1; done", "fails": "test -e fixed",
+                   "two": "touch 2; until test -e 1; do sleep 0.1; done", "skips": "test -e fixed || exit 77"}
+        (self.dir / "CTestTestfile.cmake").write_text("".join(
+            f'add_test({name} sh -c "echo {name} >>ran; {script}")\n'
+            f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 20)\n"
+            for name, script in scripts.items()))
+        command = ["ctest", "--test-dir", str(self.dir), "-j3"]
+        self.known = [release.Check(f"long/{name}", command, is_ctest_test=True) for name in (*scripts, "missing")]
+        self.assertEqual(self.release()[0], 1)
+        self.assertEqual([self.results().result(check).outcome for check in self.known],
+                         ["passed", "failed", "passed", "skipped", "failed"])
+        (self.dir / "fixed").touch()
+        self.known.pop()
+        status, ran = self.release()
+        self.assertEqual((status, sorted(ran)), (0, ["fails", "skips"]))
+
     def test_a_second_run_takes_other_checks_and_an_interrupted_check_is_repeated(self):
         # The sleep keeps the check running until the test interrupts it; nothing waits for its end.
         self.add("a/slow", "test -e quick || { echo $$ >pid.new; mv pid.new pid; exec sleep 60; }")
