@@ -1,6 +1,7 @@
 #include "ctl/cli/cli.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_config.h"
@@ -165,15 +166,13 @@ static enum cb_options_result
 parse(struct cli *cli, const struct cb_options *spec, int argc, char **argv, int *first)
 {
     bool *given = cli->given;
-    if (!cli->command->reads_environment) {
-        return cb_options_parse(spec, argc, argv, cli, first, &cli->error);
-    }
     enum cb_options_result r = cb_options_parse_flags(spec, argc, argv, cli, given, &cli->error);
-    if (r == CB_OPTIONS_OK &&
-        !cb_config_take_environment(spec, "COOLBEANS_", given, cli, &cli->error)) {
-        return CB_OPTIONS_ERROR;
-    }
-    return r;
+    *first = optind;
+    bool ok = r != CB_OPTIONS_OK ||
+              ((!cli->command->reads_environment ||
+                cb_config_take_environment(spec, "COOLBEANS_", given, cli, &cli->error)) &&
+               cb_options_check_required(spec, given, &cli->error));
+    return ok ? r : CB_OPTIONS_ERROR;
 }
 
 /* A variable that was meant to confine a command must not be ignored. */

@@ -113,7 +113,7 @@ void cli_print_help(const char *tool, const struct cli_command *c);
 void *cli_own(struct cli *cli, size_t size, void (*fini)(void *data));
 /* Reports a mistake in the command line. The exit status is then CLI_USAGE, which it returns. */
 enum cli_exit cli_usage(struct cli *cli, const char *message);
-/* For a command that reads the environment: returns whether the command line has --NAME. */
+/* Returns whether the command line has --NAME. */
 bool cli_has_flag(const struct cli *cli, const char *name);
 /* Returns whether a flag selects a cluster. */
 static inline bool cli_names_cluster(const struct cli *cli)

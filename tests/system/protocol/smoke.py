@@ -138,7 +138,8 @@ def dev_commands(options):
         for restart in False, True:
             if restart:
                 dev.stop(c)
-                dev.start(c)
+                again = c.tool("dev", "--detach", "--dir", c.dir, "--listen", c.listen, "--nodes", 1)
+                check("--nodes" in again.stderr and len(dev.daemons(c)) == 4, "--nodes was ignored without a warning")
             with Client(c.listen) as client:
                 until("the job", 10, lambda: client.stats()["current-jobs-ready"] == 1)
 

@@ -68,13 +68,20 @@ static void stop_current(const char *dir)
     cb_buf_fini(&error);
 }
 
-static enum cli_exit start(const struct ctl_dev_options *o, struct cb_buf *error)
+static enum cli_exit start(struct cli *cli, const struct ctl_dev_options *o)
 {
+    struct cb_buf *error = &cli->error;
     struct ctl_cluster c;
     sigset_t ends = end_signals();
     (void)sigprocmask(SIG_BLOCK, &ends, NULL); /* cannot fail with these arguments */
     if (!ctl_dev_start_all(&c, o, error)) {
         return CLI_FAILED;
+    }
+    if ((cli_has_flag(cli, "nodes") && o->nodes != c.n_nodes) ||
+        (cli_has_flag(cli, "proxies") && o->proxies != c.n_proxies)) {
+        fputs("warning: --nodes and --proxies have no effect on an existing cluster; use another "
+              "--dir\n",
+              stderr);
     }
     if (!ctl_dev_wait_serving(&c, error)) {
         stop_current(c.dir);
@@ -108,7 +115,7 @@ static enum cli_exit run(struct cli *cli)
     }
     if (verb == NULL) {
         return o.nodes % 2 == 1
-                   ? start(&o, &cli->error)
+                   ? start(cli, &o)
                    : cli_usage(cli, "--nodes must be odd: an even number adds no fault tolerance");
     }
     if (!ctl_text_read_word(verb, verbs, &index, &cli->error)) {
