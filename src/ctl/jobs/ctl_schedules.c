@@ -19,12 +19,6 @@
 #define CONTENDED "another program keeps changing the schedules; try again"
 #define UNREADABLE "cannot read the leader's schedules; use the coolbeans tool of its release"
 
-static bool fail(struct ctl_leader *l, const char *message)
-{
-    cb_buf_append_str(ctl_leader_error(l), message);
-    return false;
-}
-
 /* ---- reading ---- */
 
 /* Appends a page to `out`, and sets the query for the next one. */
@@ -38,7 +32,7 @@ read_page(struct ctl_leader *l, struct wire_schedule_query *query, struct ctl_sc
     bool ok =
         ctl_leader_call_optional(l, WIRE_JOBS_LIST_SCHEDULES, cb_buf_span(&request), &reply) &&
         ((wire_schedule_page_decode(&page, reply) == WIRE_OK && page.total <= CB_SCHEDULES_MAX) ||
-         fail(l, UNREADABLE));
+         CB_FAIL(ctl_leader_error(l), UNREADABLE));
     if (ok) {
         cb_buf_append(&out->bytes, page.schedules.ptr, page.schedules.len);
         cb_buf_append(&out->last_jobs, page.last_jobs, page.n_last_jobs * sizeof(*page.last_jobs));
@@ -88,10 +82,10 @@ bool ctl_schedules_read(struct ctl_leader *l,
             ok = read_page(l, &query, out);
         }
         if (!ok || out->version == version) {
-            return ok && (decode_rows(out) || fail(l, UNREADABLE));
+            return ok && (decode_rows(out) || CB_FAIL(ctl_leader_error(l), UNREADABLE));
         }
     }
-    return fail(l, CONTENDED);
+    return CB_FAIL(ctl_leader_error(l), CONTENDED);
 }
 
 static int compare_with_row(const void *name, const void *row)
@@ -257,7 +251,7 @@ bool ctl_schedules_change(struct ctl_queue *q, struct ctl_schedule_change *c)
             return sent == SENT_ALL;
         }
     }
-    return fail(q->leader, CONTENDED);
+    return CB_FAIL(ctl_leader_error(q->leader), CONTENDED);
 }
 
 void ctl_schedule_change_fini(struct ctl_schedule_change *c)
