@@ -109,7 +109,7 @@ static void on_arrival(void *arg)
 {
     struct call *c = arg;
     struct cb_buf why = CB_BUF_NULL;
-    if (proposer_call(core_proposer(c->node->core), c->commands, c->n, on_replies, c, &why) !=
+    if (proposer_call(core_proposer(c->node->core), c->commands, NULL, c->n, on_replies, c, &why) !=
         PROPOSER_CALL_TAKEN) {
         cb_free(c);
     }

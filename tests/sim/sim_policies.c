@@ -56,7 +56,7 @@ static void on_arrival(void *arg)
 {
     struct call *c = arg;
     struct cb_buf why = CB_BUF_NULL;
-    if (proposer_call(core_proposer(c->node->core), &c->command, 1, on_replies, c, &why) !=
+    if (proposer_call(core_proposer(c->node->core), &c->command, NULL, 1, on_replies, c, &why) !=
         PROPOSER_CALL_TAKEN) {
         call_destroy(c);
     }

@@ -278,7 +278,8 @@ static void on_write(void *arg)
     struct cb_buf why = CB_BUF_NULL;
     struct cb_command *q = cb_malloc(sizeof *q);
     *q = (struct cb_command){.op = CB_OP_RAISE_NEXT_ID, .id = ++s->resets->writes};
-    if (proposer_call(core_proposer(n->core), q, 1, on_replies, q, &why) != PROPOSER_CALL_TAKEN) {
+    if (proposer_call(core_proposer(n->core), q, NULL, 1, on_replies, q, &why) !=
+        PROPOSER_CALL_TAKEN) {
         cb_free(q);
     }
     cb_buf_fini(&why);

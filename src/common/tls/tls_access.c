@@ -13,6 +13,7 @@ static const struct rule {
     {"/grpc.reflection.v1alpha.ServerReflection/", TLS_ROLE_NONE, true},
     {"/coolbeans.v1.Queue/", TLS_ROLE_PROXY, false},
     {"/coolbeans.v1.Admin/Apply", TLS_ROLE_OPERATOR, true},
+    {"/coolbeans.v1.Admin/ApplyToRevisions", TLS_ROLE_OPERATOR, true},
     {"/coolbeans.v1.Admin/", TLS_ROLE_OPERATOR, false},
     {"/coolbeans.v1.Jobs/ListTubes", TLS_ROLE_VIEWER, true},
     {"/coolbeans.v1.Jobs/ListJobs", TLS_ROLE_VIEWER, true},

@@ -10,7 +10,8 @@ void wire_operations_encode(const struct wire_operations *m, struct cb_buf *out)
     Coolbeans__V1__Operations p = {
         .base = PROTOBUF_C_MESSAGE_INIT(&coolbeans__v1__operations__descriptor),
         .cluster = m->cluster,
-        .selected_under = m->selected_under,
+        .n_revisions = m->revisions != NULL ? m->n : 0,
+        .revisions = (uint64_t *)(uintptr_t)m->revisions,
         .n_requests = m->n,
         .requests = wire_arena_take(&a, m->n * sizeof(void *)),
     };
@@ -29,18 +30,20 @@ enum wire_error wire_operations_decode(struct wire_operations *m, struct cb_span
     if (p == NULL) {
         return e;
     }
-    if (p->n_requests == 0 || p->n_requests > CB_OPERATIONS_MAX) {
+    if (p->n_requests == 0 || p->n_requests > CB_OPERATIONS_MAX ||
+        (p->n_revisions != 0 && p->n_revisions != p->n_requests)) {
         return WIRE_BAD_LENGTH;
     }
     struct cb_command *commands = wire_arena_take(m->arena, p->n_requests * sizeof(*commands));
     for (size_t i = 0; i < p->n_requests; i++) {
         e = wire_command_take(&commands[i], p->requests[i]);
-        if (e != WIRE_OK || cb_op_specs[commands[i].op].role != CB_ROLE_OPERATOR) {
+        if (e != WIRE_OK || cb_op_specs[commands[i].op].role != CB_ROLE_OPERATOR ||
+            (p->n_revisions != 0 && p->revisions[i] != 0 && commands[i].op != CB_OP_JOB_DELETE)) {
             return e != WIRE_OK ? e : WIRE_BAD_OP;
         }
     }
     m->cluster = p->cluster;
-    m->selected_under = p->selected_under;
+    m->revisions = p->n_revisions != 0 ? p->revisions : NULL;
     m->commands = commands;
     m->n = (uint32_t)p->n_requests;
     return WIRE_OK;

@@ -11,12 +11,13 @@
 #include "common/wire/wire_error.h"
 
 #define WIRE_ADMIN_APPLY "/coolbeans.v1.Admin/Apply"
+#define WIRE_ADMIN_APPLY_TO_REVISIONS "/coolbeans.v1.Admin/ApplyToRevisions"
 
 struct wire_operations {
     uint64_t cluster;
     const struct cb_command *commands;
+    const uint64_t *revisions; /* NULL, or one for each command */
     uint32_t n;
-    uint64_t selected_under;
     struct wire_arena *arena; /* decode only */
 };
 

@@ -44,7 +44,8 @@ enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
 #define WIRE_GROUPS_NUMBERS(X) X(1, count) X(2, throttled) X(3, blocked) X(4, jobs) X(5, blocked_ms)
 #define WIRE_JOB_NUMBERS(X) \
     X(1, id) X(2, priority) X(3, age_ms) X(4, left_ms) X(5, delay) X(6, ttr) X(7, reserves) \
-    X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size) X(15, attempts)
+    X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size) X(15, attempts) \
+    X(28, revision)
 /* clang-format on */
 
 #define X(number, name) uint64_t name;

@@ -9,23 +9,22 @@ bool ctl_admin_apply(struct ctl_leader *l,
                      uint32_t n,
                      struct cb_reply *replies)
 {
-    return ctl_admin_apply_selected(l, commands, n, 0, replies);
+    return ctl_admin_apply_to_revisions(l, commands, NULL, n, replies);
 }
 
-bool ctl_admin_apply_selected(struct ctl_leader *l,
-                              const struct cb_command *commands,
-                              uint32_t n,
-                              uint64_t selected_under,
-                              struct cb_reply *replies)
+bool ctl_admin_apply_to_revisions(struct ctl_leader *l,
+                                  const struct cb_command *commands,
+                                  const uint64_t *revisions,
+                                  uint32_t n,
+                                  struct cb_reply *replies)
 {
-    const struct wire_operations m = {.cluster = ctl_leader_cluster(l),
-                                      .commands = commands,
-                                      .n = n,
-                                      .selected_under = selected_under};
+    const struct wire_operations m = {
+        .cluster = ctl_leader_cluster(l), .commands = commands, .n = n, .revisions = revisions};
     struct cb_buf request = CB_BUF_NULL;
     struct cb_span reply;
     wire_operations_encode(&m, &request);
-    bool ok = ctl_leader_call(l, WIRE_ADMIN_APPLY, cb_buf_span(&request), &reply);
+    const char *path = revisions != NULL ? WIRE_ADMIN_APPLY_TO_REVISIONS : WIRE_ADMIN_APPLY;
+    bool ok = ctl_leader_call(l, path, cb_buf_span(&request), &reply);
     cb_buf_fini(&request);
     if (ok && wire_replies_decode(replies, n, reply) != WIRE_OK) {
         return CB_FAIL(ctl_leader_error(l), "the leader's reply is invalid; upgrade this tool");

@@ -15,12 +15,12 @@ CB_MUST_USE bool ctl_admin_apply(struct ctl_leader *l,
                                  const struct cb_command *commands,
                                  uint32_t n,
                                  struct cb_reply *replies);
-/* The same with Operations.selected_under of proto/queue.proto. */
-CB_MUST_USE bool ctl_admin_apply_selected(struct ctl_leader *l,
-                                          const struct cb_command *commands,
-                                          uint32_t n,
-                                          uint64_t selected_under,
-                                          struct cb_reply *replies);
+/* The same with Operations.revisions of proto/queue.proto, or NULL. */
+CB_MUST_USE bool ctl_admin_apply_to_revisions(struct ctl_leader *l,
+                                              const struct cb_command *commands,
+                                              const uint64_t *revisions,
+                                              uint32_t n,
+                                              struct cb_reply *replies);
 
 /* A leader of a release without `op` cannot name the members to upgrade, so this does, in an error
  * that begins with `what`. Call it after a request that the leader has answered. */

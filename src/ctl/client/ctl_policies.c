@@ -73,16 +73,6 @@ ctl_policies_source(const struct ctl_policies *all, struct cb_span tube, enum cb
     return is_inherited ? &all->inherited.all[0] : p;
 }
 
-static bool is_on(const struct ctl_policies *all, struct cb_span tube, enum cb_policy_key key)
-{
-    return cb_policy_get(ctl_policies_source(all, tube, key), key) != NULL;
-}
-
-bool ctl_policies_updates(const struct ctl_policies *all, struct cb_span tube)
-{
-    return is_on(all, tube, CB_POLICY_ON_DUPLICATE) && is_on(all, tube, CB_POLICY_UNIQUE);
-}
-
 bool ctl_policies_supplies_a_key(const struct cb_policies *set,
                                  const struct cb_policy *p,
                                  struct cb_span tube)

@@ -34,8 +34,6 @@ void ctl_policies_fini(struct ctl_policies *p);
  * namespace it falls back on an inherited policy, whose pattern says so. */
 const struct cb_policy *
 ctl_policies_source(const struct ctl_policies *all, struct cb_span tube, enum cb_policy_key key);
-/* Returns true if a duplicate put replaces the body of a job that waits in the tube. */
-bool ctl_policies_updates(const struct ctl_policies *all, struct cb_span tube);
 /* Returns true if `p` is the supplier of any key of the tube. */
 bool ctl_policies_supplies_a_key(const struct cb_policies *set,
                                  const struct cb_policy *p,

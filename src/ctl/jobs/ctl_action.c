@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/base/cb_extras.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_sort.h"
@@ -17,10 +18,10 @@ _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
 
 struct entry {
     uint64_t id, place;
-    uint32_t kicks, buries;
-    uint32_t tube;   /* the offset of its name in `tubes` */
-    uint8_t state;   /* that it must still have; 0: any that the operation can change */
-    bool is_outside; /* of the namespace, which sees it in its origin */
+    uint64_t revision; /* that it must still have; CB_REVISION_FINAL: any */
+    uint32_t kicks;
+    uint32_t tube; /* the offset of its name in `tubes` */
+    uint8_t state; /* that it must still have; 0: any that the operation can change */
 };
 
 /* ---- the list ---- */
@@ -68,7 +69,7 @@ static void add(struct ctl_action *a,
                 const struct wire_job_row *job,
                 const char *tube,
                 bool keeps_state,
-                bool is_outside)
+                bool keeps_revision)
 {
     /* A waiting worker gets the first job of a group that becomes ready, and also the next one when
      * the first is deleted. So a group is deleted from its end. */
@@ -76,10 +77,9 @@ static void add(struct ctl_action *a,
     const struct entry e = {.id = job->id,
                             .place = is_reversed ? UINT64_MAX - job->place : job->place,
                             .kicks = (uint32_t)job->kicks,
-                            .buries = (uint32_t)job->buries,
+                            .revision = keeps_revision ? job->revision : CB_REVISION_FINAL,
                             .tube = add_tube(a, job->tube.len > 0 ? job->tube : cb_span_str(tube)),
-                            .state = keeps_state ? (uint8_t)job->state : 0,
-                            .is_outside = is_outside};
+                            .state = keeps_state ? (uint8_t)job->state : 0};
     cb_buf_append(&a->jobs, &e, sizeof(e));
     a->count++;
     a->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == CB_STATE_READY;
@@ -104,9 +104,10 @@ static void choose(void *data, const struct wire_job_row *job)
         return;
     }
     if (can_change(a->op, job)) {
-        bool keeps_state = s->state != 0 || s->condition != CB_CONDITION_NONE ||
-                           (a->selected_under != 0 && job->state == CB_STATE_BURIED);
-        add(a, job, s->tube, keeps_state, has_left);
+        /* An update can take a job out of such a selection, and a delete would lose the put. */
+        bool keeps_revision = a->op == CB_OP_JOB_DELETE && (ctl_filter_needs_bodies(&s->filter) ||
+                                                            s->condition == CB_CONDITION_RETRYING);
+        add(a, job, s->tube, s->state != 0 || s->condition != CB_CONDITION_NONE, keeps_revision);
     } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
         bool is_outside = l->is_in_namespace && job->cause != CB_CAUSE_EXCEPTION;
@@ -132,34 +133,26 @@ static const struct entry *first_entry(const struct ctl_action *a)
     return (const void *)cb_buf_span(&a->jobs).ptr;
 }
 
-/* Under on-duplicate=update a put can replace the body of a waiting job at any moment, and no
- * delete can check a body. Fails if one of the next `n` jobs waits in such a tube, or if the
- * policies have changed. Only the leader can repeat this check and delete in one step. */
-static bool check_updates(struct ctl_action *a, struct ctl_queue *q, size_t n)
+/* Checks the next `n` jobs. An older cluster has no revisions, so there the policies must rule out
+ * an update. Under `unique` they do not, because on-duplicate can be set at any moment. */
+static bool check_revisions(const struct ctl_action *a, struct ctl_queue *q, size_t n)
 {
     struct ctl_policies all = {0};
-    uint32_t level = cb_op_specs[a->op].level;
-    bool ok = ctl_policies_read(q->leader, &all), updates = false;
-    a->needs_nodes = a->needs_nodes || (ok && ctl_leader_level(q->leader) >= level);
-    a->selected_under = a->selected_under != 0 ? a->selected_under : all.version + 1;
-    if (ok && a->selected_under != all.version + 1) {
-        cb_buf_append_str(q->error, "the policies have changed meanwhile");
-        ok = false;
-    }
-    for (size_t i = 0; ok && i < n; i++) {
-        const struct entry *e = first_entry(a) + i;
-        if (i == 0 || e->tube != e[-1].tube) {
-            updates = ctl_policies_updates(&all, cb_span_str(tube_of(a, e)));
-            a->needs_nodes |= updates;
-            ok = !updates || ctl_admin_check_level(q->leader, q->targets, level,
-                                                   "clearing by bodies under on-duplicate=update");
+    const struct entry *checked = NULL;
+    bool ok = true;
+    for (const struct entry *e = first_entry(a); ok && n > 0; e++, n--) {
+        if (e->revision != CB_REVISION_UNKNOWN || (checked != NULL && checked->tube == e->tube)) {
+            continue;
         }
-        if (ok && updates && !e->is_outside && e->state != CB_STATE_BURIED) {
-            cb_buf_append_str(q->error, "under on-duplicate=update, a waiting job can get a new "
-                                        "body just before it is deleted; 'coolbeans bury' this "
-                                        "selection first, then clear it with --state buried");
-            ok = false;
-        }
+        checked = e;
+        ok = ctl_policies_read(q->leader, &all) &&
+             (cb_policy_get(ctl_policies_source(&all, cb_span_str(tube_of(a, e)), CB_POLICY_UNIQUE),
+                            CB_POLICY_UNIQUE) == NULL ||
+              CB_FAIL(q->error,
+                      "%s has the policy key unique, so a put can update a job just before it is "
+                      "deleted; "
+                      "upgrade all members to 0.6.0 or later, or delete the jobs by id",
+                      tube_of(a, e)));
     }
     ctl_policies_fini(&all);
     return ok;
@@ -171,9 +164,6 @@ static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_
         return CB_FAIL(
             q->error,
             "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
-    }
-    if (a->op == CB_OP_JOB_DELETE && ctl_filter_needs_bodies(&s->filter)) {
-        return check_updates(a, q, 0);
     }
     return a->op == CB_OP_JOB_DELETE ||
            (a->op == CB_OP_REDRIVE
@@ -209,7 +199,7 @@ bool ctl_action_list(struct ctl_action *a,
     if (a->from == 0) {
         cb_sort(a->jobs.base, a->count, sizeof(struct entry), by_tube);
     }
-    return ok && (a->from != 0 || a->selected_under == 0 || check_updates(a, q, a->count));
+    return ok && (a->from != 0 || check_revisions(a, q, a->count));
 }
 
 uint64_t ctl_action_next(const struct ctl_action *a)
@@ -312,7 +302,6 @@ static struct cb_command command_for(const struct ctl_action *a, const struct en
         .op = a->op, .id = e->id, .tube = cb_span_str(tube_of(a, e)), .kicks = e->kicks};
     if (a->op != CB_OP_REDRIVE) {
         c.count = e->state != 0 ? BIT(e->state) : changeable_states(a->op);
-        c.reserves = e->buries; /* see Operations.selected_under; an update resets `reserves` */
     } else if (a->to != NULL) {
         c.note = cb_span_str(a->to);
     }
@@ -337,16 +326,21 @@ find_effect(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *was, 
     return (op == CB_OP_JOB_BURY ? is_buried : is_kicked) ? CTL_MOVE_DONE : CTL_MOVE_OUTDATED;
 }
 
-static bool
-apply_by_nodes(struct ctl_action *a, struct ctl_queue *q, const struct entry *jobs, size_t n)
+static bool apply_by_nodes(struct ctl_action *a,
+                           struct ctl_queue *q,
+                           const struct entry *jobs,
+                           size_t n,
+                           bool has_revisions)
 {
     struct cb_command *commands = cb_calloc(n, sizeof(*commands));
     struct cb_reply *replies = cb_calloc(n, sizeof(*replies));
+    uint64_t revisions[CTL_BATCH_MAX];
     for (size_t i = 0; i < n; i++) {
         commands[i] = command_for(a, &jobs[i]);
+        revisions[i] = jobs[i].revision > CB_REVISION_FINAL ? jobs[i].revision : 0;
     }
-    bool ok =
-        ctl_admin_apply_selected(q->leader, commands, (uint32_t)n, a->selected_under, replies);
+    bool ok = ctl_admin_apply_to_revisions(q->leader, commands, has_revisions ? revisions : NULL,
+                                           (uint32_t)n, replies);
     bool is_full = false;
     /* An older leader cannot read a job by its id. */
     bool is_resent = ok && ctl_leader_has_resent(q->leader) &&
@@ -374,12 +368,14 @@ bool ctl_action_apply(struct ctl_action *a, struct ctl_queue *q, uint64_t most)
     const struct entry *jobs = first_entry(a);
     size_t n = 0;
     most = cb_min(cb_min(most, CTL_BATCH_MAX), cb_buf_len(&a->jobs) / sizeof(*jobs));
-    while (n < most && jobs[n].tube == jobs->tube) {
-        n++;
+    bool has_revisions = false;
+    for (; n < most && jobs[n].tube == jobs->tube; n++) {
+        has_revisions |= jobs[n].revision > CB_REVISION_FINAL;
     }
-    bool by_nodes = a->needs_nodes || a->op != CB_OP_JOB_DELETE || q->targets->uses_nodes;
-    bool ok = (a->selected_under == 0 || check_updates(a, q, 0)) && /* older leaders do not check */
-              (n == 0 || (by_nodes ? apply_by_nodes : delete_by_proxy)(a, q, jobs, n));
+    bool by_nodes = has_revisions || a->op != CB_OP_JOB_DELETE || q->targets->uses_nodes;
+    bool ok = n == 0 ||
+              (check_revisions(a, q, n) && (by_nodes ? apply_by_nodes(a, q, jobs, n, has_revisions)
+                                                     : delete_by_proxy(a, q, jobs, n)));
     cb_buf_consume(&a->jobs, ok ? n * sizeof(*jobs) : 0);
     return ok;
 }

@@ -3,7 +3,7 @@
  * The jobs are listed first, so a confirmation covers them all, and the work is finite although
  * producers and workers continue. A job that has changed since is skipped, so no operation applies
  * twice.
- * Owns:     the list: 32 bytes for each job, and the names of their tubes.
+ * Owns:     the list: 40 bytes for each job, and the names of their tubes.
  * Threads:  one; calls block.
  * Errors:   false with one line in the queue's buffer. */
 #ifndef CB_CTL_JOBS_CTL_ACTION_H
@@ -25,10 +25,8 @@ struct ctl_action {
     uint64_t dead_letters, retrying; /* of the listed jobs */
     /* Failed jobs that cannot be redriven: only Symfony can, or a namespace hides their origin. */
     uint64_t of_symfony, from_outside;
-    uint64_t from;           /* where an unfinished listing continues; otherwise 0 */
-    uint64_t below_id;       /* all jobs have a lower id */
-    uint64_t selected_under; /* of a delete by bodies: 1 + the version of the policies; else 0 */
-    bool needs_nodes;
+    uint64_t from;     /* where an unfinished listing continues; otherwise 0 */
+    uint64_t below_id; /* all jobs have a lower id */
     struct cb_buf jobs, tubes;
 };
 

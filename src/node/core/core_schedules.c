@@ -67,8 +67,8 @@ void core_schedules_turn(struct core *c)
     struct scheduler_batch batch =
         scheduler_plan(s->scheduler, c->machine, core_wall_time(c), cluster.now_ns);
     struct cb_buf why = CB_BUF_NULL;
-    s->is_in_flight = batch.n > 0 && proposer_call(c->proposer, batch.commands, batch.n, on_applied,
-                                                   s, &why) == PROPOSER_CALL_TAKEN;
+    s->is_in_flight = batch.n > 0 && proposer_call(c->proposer, batch.commands, NULL, batch.n,
+                                                   on_applied, s, &why) == PROPOSER_CALL_TAKEN;
     cb_buf_fini(&why);
     s->next_ns = now_ns + cb_max(batch.wait_ns, CB_NS_PER_MS);
     c->env.set_timer(c->env.data, CORE_TIMER_SCHEDULES, s->next_ns);

@@ -1,8 +1,5 @@
 #include "node/jobs/jobs_admin.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "common/base/cb_mem.h"
 #include "common/wire/wire_admin.h"
 #include "common/wire/wire_jobs.h"
@@ -14,7 +11,6 @@ struct pending {
     struct cb_list link; /* jobs_admin.calls */
     struct jobs_admin *admin;
     struct rpc_call *call; /* NULL once it has failed */
-    bool changes_policies;
 };
 
 static void redirect(const struct jobs_admin *a, struct rpc_call *call)
@@ -38,59 +34,13 @@ static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
     cb_free(p);
 }
 
-/* A buried job keeps its body until a kick, which the operation checks, or a reserve-job. */
-static bool keeps_its_body(const struct jsm *machine, const struct cb_command *c)
-{
-    struct jsm_job_view job;
-    return !cb_policy_updates(cb_policies_match(jsm_read_policies(machine), c->tube)) ||
-           !jsm_read_job(machine, c->id, &job) || job.kicks != c->kicks ||
-           (job.state == CB_STATE_BURIED && c->count == JSM_STATE_BIT(job.state) &&
-            job.buries == c->reserves);
-}
-
-/* No operation can check a body, so the policies must rule out that a put replaces one. Every
- * change of them passes through here, and is logged in the order of the calls. */
-static bool
-check_bodies(const struct jobs_admin *a, struct rpc_call *call, const struct wire_operations *m)
-{
-    CB_LIST_FOREACH(it, &a->calls)
-    {
-        if (CB_CONTAINER(it, struct pending, link)->changes_policies) {
-            rpc_call_fail(call, RPC_UNAVAILABLE, "the policies are being changed");
-            return false;
-        }
-    }
-    const struct jsm *machine = proposer_machine(a->proposer);
-    char problem[128] = "";
-    if (m->selected_under != jsm_read_policies_version(machine) + 1) {
-        (void)snprintf(problem, sizeof(problem), "the policies have changed meanwhile");
-    }
-    for (uint32_t i = 0; problem[0] == '\0' && i < m->n; i++) {
-        if (!keeps_its_body(machine, &m->commands[i])) {
-            (void)snprintf(problem, sizeof(problem),
-                           "job %" PRIu64 " may get a new body under on-duplicate=update; check "
-                           "it, and use 'coolbeans delete ID'",
-                           m->commands[i].id);
-        }
-    }
-    if (problem[0] != '\0') {
-        rpc_call_fail(call, RPC_FAILED_PRECONDITION, problem);
-    }
-    return problem[0] == '\0';
-}
-
 static void propose(struct jobs_admin *a, struct rpc_call *call, const struct wire_operations *m)
 {
-    if (m->selected_under != 0 && !check_bodies(a, call, m)) {
-        return;
-    }
     struct pending *p = cb_malloc(sizeof(*p));
     *p = (struct pending){.admin = a, .call = call};
-    for (uint32_t i = 0; i < m->n; i++) {
-        p->changes_policies |= m->commands[i].op == CB_OP_POLICIES_SET;
-    }
     struct cb_buf why = CB_BUF_NULL;
-    enum proposer_call result = proposer_call(a->proposer, m->commands, m->n, on_replies, p, &why);
+    enum proposer_call result =
+        proposer_call(a->proposer, m->commands, m->revisions, m->n, on_replies, p, &why);
     cb_buf_append(&why, "", 1);
     switch (result) {
     case PROPOSER_CALL_TAKEN:
@@ -158,8 +108,11 @@ void jobs_admin_init(struct jobs_admin *a,
 {
     *a = (struct jobs_admin){.server = server, .proposer = proposer, .cluster = cluster};
     cb_list_init(&a->calls);
-    const struct rpc_method apply = {.path = WIRE_ADMIN_APPLY, .ctx = a, .on_call = on_apply};
-    rpc_server_add(server, &apply, 1);
+    const struct rpc_method methods[] = {
+        {.path = WIRE_ADMIN_APPLY, .ctx = a, .on_call = on_apply},
+        {.path = WIRE_ADMIN_APPLY_TO_REVISIONS, .ctx = a, .on_call = on_apply},
+    };
+    rpc_server_add(server, methods, sizeof(methods) / sizeof(methods[0]));
 }
 
 void jobs_admin_stop(struct jobs_admin *a)

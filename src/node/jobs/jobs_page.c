@@ -424,6 +424,7 @@ static bool add_job(void *data, const struct jsm_job_view *job)
         .releases = job->releases,
         .buries = job->buries,
         .kicks = job->kicks,
+        .revision = job->revision,
         .size = job->body.len,
         .body = take_body(p, job, q->body_bytes),
         .attempts = job->attempts,

@@ -251,8 +251,13 @@ static bool add_request(struct proposer *p, struct prop_session *s, size_t *byte
         return false;
     }
     entry_item_decode(encoded, &item);
-    if (!prop_refuse_add(p, &item)) {
-        entry_builder_add_encoded(&p->builder, encoded);
+    if (s != &p->operator_queue) {
+        p->may_update = true;
+        if (!prop_refuse_add(p, &item)) {
+            entry_builder_add_encoded(&p->builder, encoded);
+        }
+    } else if (!prop_call_add(p, &item)) {
+        return false;
     }
     p->building.steps += jsm_read_item_steps(p->machine, &item);
     *bytes += encoded.len;
@@ -305,7 +310,7 @@ static void build(struct proposer *p, uint64_t now_ns)
     memset(p->building.counts, 0, sizeof(p->building.counts));
     p->building.steps = 0;
     p->is_built = true;
-    p->is_full = false;
+    p->is_full = p->may_update = p->is_draining = false;
     if (!p->resume_proposed) {
         struct jsm_item item = {.kind = JSM_ITEM_RESUME};
         entry_builder_add(&p->builder, &item);
@@ -401,6 +406,9 @@ static uint64_t allowed_ns(const struct proposer *p, uint64_t now_ns)
     }
     if (p->n_flights == 0) {
         return 0;
+    }
+    if (p->is_draining) {
+        return PROP_PACE_NEVER;
     }
     struct prop_in_flight f = {.count = p->n_flights,
                                .unstored = p->env.unstored(p->env.data),

@@ -35,6 +35,7 @@ admit(struct proposer *p, const struct cb_command *commands, uint32_t n, struct 
 
 enum proposer_call proposer_call(struct proposer *p,
                                  const struct cb_command *commands,
+                                 const uint64_t *revisions,
                                  uint32_t n,
                                  proposer_reply_fn done,
                                  void *owner,
@@ -51,8 +52,30 @@ enum proposer_call proposer_call(struct proposer *p,
     for (uint32_t i = 0; i < n; i++) {
         const struct jsm_item item = {.kind = JSM_ITEM_OPERATION, .command = commands[i]};
         prop_session_push(p, &p->operator_queue, &item);
+        cb_put_u64(&p->revisions, revisions != NULL ? revisions[i] : 0);
     }
     return PROPOSER_CALL_TAKEN;
+}
+
+/* No operation has a revision, so the leader compares it with the applied state. That is exact only
+ * if no put can come between that state and the operation in the log. */
+bool prop_call_add(struct proposer *p, const struct jsm_item *operation)
+{
+    uint64_t revision = cb_load_le(cb_buf_span(&p->revisions).ptr, sizeof(revision));
+    struct jsm_item item = *operation;
+    if (revision == 0) {
+        p->may_update = true;
+    } else if (p->may_update || p->n_flights > 0) {
+        p->is_draining = true;
+        return false;
+    } else if (!jsm_read_keeps_revision(p->machine, item.command.id, revision)) {
+        item.command.count = 0; /* no state fits, so every member refuses it */
+    }
+    if (!prop_refuse_add(p, &item)) {
+        entry_builder_add(&p->builder, &item);
+    }
+    cb_buf_consume(&p->revisions, sizeof(revision));
+    return true;
 }
 
 static void finish(struct prop_call *call)
@@ -92,4 +115,6 @@ void prop_call_reset(struct proposer *p)
     }
     cb_list_remove(&p->operator_queue.queued);
     cb_buf_fini(&p->operator_queue.items);
+    cb_buf_fini(&p->revisions);
+    p->is_draining = false;
 }

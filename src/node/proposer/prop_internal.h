@@ -207,14 +207,17 @@ struct proposer {
     struct cb_map session_by_id;
     struct prop_session operator_queue; /* only its items: they take turns with those of sessions */
     struct cb_list calls;               /* of prop_call.c, in the order of those items */
+    struct cb_buf revisions;            /* for each of those items, 8 bytes */
     uint32_t n_expiring;                /* EXPIREs to be proposed */
     uint64_t lease_check_ns;            /* no lease ends before this CLOCK_BOOTTIME */
     uint64_t counts[JSM_COUNTER_COUNT]; /* not yet in an entry... */
     uint64_t counts_ns;                 /* ...since this CLOCK_BOOTTIME; 0: there are none */
 
     struct entry_builder builder;
-    bool is_built; /* `builder` holds an entry that the log refused: it is offered again */
-    bool is_full;  /* that, or the last one, was closed by its size */
+    bool is_built;    /* `builder` holds an entry that the log refused: it is offered again */
+    bool is_full;     /* that, or the last one, was closed by its size */
+    bool may_update;  /* it has a request that might be a put */
+    bool is_draining; /* the next one waits until all others are applied */
     bool resume_proposed;
     bool ack_is_urgent; /* acknowledgements alone are worth an entry */
     bool limits_proposed;
@@ -440,6 +443,8 @@ void prop_send_pump(struct proposer *p, struct proposer_stream *st);
 
 /* ---- prop_call.c ---- */
 
+/* Adds the first item of the operator's queue to the entry. Returns false if it needs a new one. */
+bool prop_call_add(struct proposer *p, const struct jsm_item *operation);
 /* Hands the replies of an own entry, which was just applied, to their calls. */
 void prop_call_applied(struct proposer *p);
 /* Fails all calls, and drops their queued items. */

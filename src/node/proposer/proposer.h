@@ -197,9 +197,10 @@ typedef void (*proposer_reply_fn)(void *owner, const struct cb_reply *replies, u
 
 /* Queues `n` valid commands of the operator role, at least one, to be applied in order. If they are
  * taken, `done` is called once, later. For LATER and TOO_OLD, appends the cause to `why`. A turn
- * follows. */
+ * follows. `revisions` is NULL, or as in Operations of proto/queue.proto. */
 enum proposer_call proposer_call(struct proposer *p,
                                  const struct cb_command *commands,
+                                 const uint64_t *revisions,
                                  uint32_t n,
                                  proposer_reply_fn done,
                                  void *owner,

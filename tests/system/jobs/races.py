@@ -12,13 +12,14 @@ import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from cbtest import testing
+from cbtest import releases, testing
 from cbtest.cluster import DIRECT, Cluster
 from cbtest.jobs import fill
 from cbtest.slow_disks import make_slowable, slow
 from cbtest.testing import check, equal, until
 
 MONTH = 30 * 86400
+RELEASE = "42e8bb6f"
 
 
 def states(client):
@@ -48,19 +49,30 @@ def clear_deletes_only_what_it_counted(options):
         equal([client.stats_job(job)["state"] for job in (kicked, late)], ["ready", "buried"], "the others")
 
 
+def cleared_after(c, change, *words):
+    """Makes the change during the prompt, and returns the exit status and the output."""
+    keyboard, terminal = pty.openpty()
+    with c.tool.running("clear", "default", *words, stdin=terminal) as clear:
+        check(any("This deletes " in line for line in clear.stderr), "clear did not print the count")
+        change()
+        os.write(keyboard, b"y\n")
+        output = clear.stdout.read()
+        return clear.wait(), output
+
+
 def clear_keeps_a_job_that_got_another_body(options):
-    """The body changes during the prompt: after a new policy, after a kick, and after a reserve-job."""
-    def cleared_after(change, via):
-        keyboard, terminal = pty.openpty()
-        with c.tool.running("clear", "default", "--where", "v=bad", via, stdin=terminal) as clear:
-            check(any("This deletes " in line for line in clear.stderr), "clear did not print the count")
+    """The body changes during the prompt: after a new policy, after a kick, after a reserve-job, and of a retry."""
+    def is_kept(change, *words, delay=0):
+        def update():
             change()
-            equal(client.put(b'{"id":0,"v":"good"}'), updated, "the id of the updated job")
-            client.bury(client.reserve_job(updated)[0])
-            os.write(keyboard, b"y\n")
-            status = clear.wait()
+            equal(client.put(b'{"id":0,"v":"good"}', delay=delay), updated, "the id of the updated job")
+            if not delay:
+                client.bury(client.reserve_job(updated)[0])
+
+        equal(cleared_after(c, update, *words), (0, "deleted 0 jobs\n"), "the result")
+        equal(c.tool.json("clear", "default", *words, "--yes"), {"deleted": 0}, "another run")
         equal(client.peek(updated)[1], b'{"id":0,"v":"good"}', "the body")
-        return status
+        client.delete(updated)
 
     def set_policy(*keys):
         c.tool("policy", "set", "default", *keys, c.via_nodes)
@@ -68,20 +80,50 @@ def clear_keeps_a_job_that_got_another_body(options):
     with Cluster(options, "update", nodes=1) as c, c.client() as client:
         until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
         for via in c.via_nodes, c.via_proxy:
+            bad = "--where", "v=bad", via
             set_policy("unique=json:id", "on-duplicate=none")
             updated = client.put(b'{"id":0,"v":"bad"}')
-            equal(cleared_after(lambda: set_policy("on-duplicate=update"), via), 1, "the exit status")
-            client.delete(updated)
+            is_kept(lambda: set_policy("on-duplicate=update"), *bad)
             client.bury(client.reserve_job(updated := client.put(b'{"id":0,"v":"bad"}'))[0])
-            equal(cleared_after(lambda: client.kick_job(updated), via), 0, "the exit status")
-            client.delete(updated)
+            is_kept(lambda: client.kick_job(updated), *bad)
             client.bury(client.reserve_job(updated := client.put(b'{"id":0,"v":"bad"}'))[0])
-            equal(cleared_after(lambda: client.release(client.reserve_job(updated)[0]), via), 1, "the exit status")
-            client.delete(updated)
+            is_kept(lambda: client.release(client.reserve_job(updated)[0]), *bad)
+            client.release(client.reserve_job(updated := client.put(b'{"id":0,"v":"bad"}'))[0], delay=MONTH)
+            is_kept(lambda: None, "--retrying", via, delay=MONTH)
+            client.put(b'{"id":0,"v":"bad"}')
+            equal(c.tool.json("clear", "default", *bad, "--yes"), {"deleted": 1}, "a job without an update")
+
+
+def an_older_leader_deletes_no_job_that_a_put_can_update(options):
+    """It has no revisions. That also holds if it takes over between the list and the delete."""
+    c = Cluster(options, "older")
+    c.bins["n1"] = releases.programs(options, RELEASE)
+    with c, c.client() as client:
+        until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
+        bad = "--where", "v=bad", "--timeout=3s", c.via_nodes
+
+        def lead(name):
+            c.tool("transfer-leader", name, c.via_nodes)
+
+        lead("n1")
+        client.put(b'{"id":0,"v":"bad"}')
+        equal(c.tool.json("clear", "default", *bad, "--yes"), {"deleted": 1}, "a tube without the policy")
+        c.tool("policy", "set", "default", "unique=json:id", c.via_nodes)
+        job = client.put(b'{"id":0,"v":"bad"}')
+        c.tool("clear", "default", *bad, "--yes", code=1)
+
+        def update():
+            lead("n1")
+            c.tool("policy", "set", "default", "on-duplicate=update", c.via_nodes)
+            equal(client.put(b'{"id":0,"v":"good"}'), job, "the id of the updated job")
+
+        lead("n2")
+        equal(cleared_after(c, update, *bad)[0], 1, "the exit status")
+        equal(client.peek(job)[1], b'{"id":0,"v":"good"}', "the body")
 
 
 def clear_does_not_overtake_a_change_of_the_policies(options):
-    """A slow disk keeps the change and the put unapplied while the tool checks the policies."""
+    """A slow disk keeps the change and the put unapplied while the delete arrives."""
     with make_slowable(Cluster(options, "overtake", nodes=1, start=False)) as c, c.start_all().client() as client:
         until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
         for via in c.via_nodes, c.via_proxy:
@@ -98,7 +140,7 @@ def clear_does_not_overtake_a_change_of_the_policies(options):
                     os.write(keyboard, b"y\n")
                     client.reply(f"INSERTED {job}")
                     slow(c, "n1")
-                    equal((change.wait(), clear.wait()), (0, 1), "the exit statuses")
+                    equal((change.wait(), clear.wait()), (0, 0), "the exit statuses")
             equal(client.peek(job)[1], b'{"id":0,"v":"good"}', "the body")
             client.delete(job)
 
@@ -114,9 +156,8 @@ def clear_keeps_a_job_that_is_updated_meanwhile(options):
             bodies[job] = value
             key, last = (key, job) if last in (None, job) else (key + 1, None)
 
-    def clear_bad_jobs(via, code):
-        c.tool("bury", "default", "--where", "v=bad", via)
-        c.tool("clear", "default", "--where", "v=bad", "--yes", via, code=code)
+    def clear_bad_jobs(via):
+        c.tool("clear", "default", "--where", "v=bad", "--yes", via)
 
     with Cluster(options, "updating", nodes=1) as c, c.client() as client:
         until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
@@ -125,11 +166,11 @@ def clear_keeps_a_job_that_is_updated_meanwhile(options):
             producer = pool.submit(alternate, client)
             try:
                 for via in [c.via_nodes, c.via_proxy] * 20:
-                    clear_bad_jobs(via, code=(0, 1))
+                    clear_bad_jobs(via)
             finally:
                 stop.set()
             producer.result()
-        clear_bad_jobs(c.via_nodes, code=0)
+        clear_bad_jobs(c.via_nodes)
         left = c.tool.json("jobs", "default", "--limit", 0, c.via_nodes)["jobs"]
         equal({job["id"] for job in left}, {job for job, value in bodies.items() if value == "good"}, "the jobs left")
 
@@ -232,5 +273,6 @@ def beanstalkd_has_no_conditional_commands(options):
 if __name__ == "__main__":
     testing.main([clear_deletes_only_what_it_counted, clear_keeps_a_job_that_got_another_body,
                   clear_does_not_overtake_a_change_of_the_policies, clear_keeps_a_job_that_is_updated_meanwhile,
+                  an_older_leader_deletes_no_job_that_a_put_can_update,
                   a_resent_batch_is_counted, the_dashboard_counts_in_steps,
                   two_kicks_leave_delayed_jobs, bury_never_reserves, beanstalkd_has_no_conditional_commands])

@@ -63,6 +63,7 @@ COMMANDS = {
 METHODS = {
     "Cluster/Status": [{}],
     "Admin/Apply": [],  # see OPERATIONS
+    "Admin/ApplyToRevisions": [],
     "Jobs/ListTubes": [{4: 1}, {2: "{tube}", 4: 1}],
     "Jobs/ListJobs": [{2: "{tube}", 7: 99}, {10: 1, 7: 99}, {10: 2, 7: 99}, {2: "{tube}", 10: 1, 7: 99},
                       {12: "{id}", 7: 99}],
@@ -181,9 +182,10 @@ def methods(channel, ids, metadata):
     table = (ROOT / "src/common/base/cb_op.def").read_text()
     for name, number in re.findall(r"^CB_OP\((\w+), +(\d+), \d+, OPERATOR", table, re.M):
         for request in requests(OPERATIONS.get(name, [VALID.get(name, {})]), ids):
-            code, reply = call("Admin/Apply", rpc.field(2, rpc.field(3, int(number)) + request))
-            equal(code, grpc.StatusCode.OK if name in OPERATIONS else grpc.StatusCode.PERMISSION_DENIED,
-                  f"{name}: {reply}")
+            for method in "Admin/Apply", "Admin/ApplyToRevisions":
+                code, reply = call(method, rpc.field(2, rpc.field(3, int(number)) + request))
+                equal(code, grpc.StatusCode.OK if name in OPERATIONS else grpc.StatusCode.PERMISSION_DENIED,
+                      f"{name}: {reply}")
 
 
 def routes(team, ids):
@@ -318,17 +320,13 @@ def dead_letters_with_a_history(options):
     dead_letters_in_one_outside_tube(options, keep="1h")
 
 
-def a_dead_letter_that_a_put_can_update_is_kept(options):
-    """The team cannot see the policy of the outside tube, so only the leader can refuse."""
+def a_dead_letter_that_a_put_can_update_is_deleted(options):
+    """Its revision must be checked in the outside tube, which the team cannot see."""
     with two_teams(options, "updated") as (c, shop, _), c.client() as worker:
         c.tool("policy", "set", OUTSIDE, "unique=body", "on-duplicate=update", "dead-letter=none", "max-attempts=none")
-        c.tool("policy", "set", "*", "max-attempts=1", f"dead-letter={OUTSIDE}")
-        job = dead_letters_of(worker, "shop")[3]
-        clear = "clear", "mail", "--failed", "--grep", "letter 3", "--yes"
-        shop(*clear, code=1)
-        equal(worker.stats_job(job)["tube"], OUTSIDE, "the tube of the dead letter")
-        c.tool("policy", "set", OUTSIDE, "on-duplicate=none")
-        equal(shop.json(*clear), {"deleted": 1}, "clear")
+        c.tool("policy", "set", "*", "unique=body", "max-attempts=1", f"dead-letter={OUTSIDE}")
+        dead_letters_of(worker, "shop")
+        equal(shop.json("clear", "mail", "--failed", "--grep", "letter 3", "--yes"), {"deleted": 1}, "clear")
 
 
 def tails_leave_room(options):
@@ -356,4 +354,4 @@ def tails_leave_room(options):
 
 if __name__ == "__main__":
     testing.main([nothing_of_the_neighbor, dead_letters_in_one_outside_tube, dead_letters_with_a_history,
-                  a_dead_letter_that_a_put_can_update_is_kept, tails_leave_room])
+                  a_dead_letter_that_a_put_can_update_is_deleted, tails_leave_room])

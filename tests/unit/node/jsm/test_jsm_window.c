@@ -142,6 +142,26 @@ static void a_standby_never_replaces_a_newer_body(void **state)
                            "d1> reserve => RESERVED 1 [1,2]; tube default ready=0");
 }
 
+static bool keeps_revision(struct jsm_script *s, uint64_t id)
+{
+    struct jsm_job_view job;
+    assert_true(jsm_read_job(jsm_script_machine(s), id, &job));
+    return jsm_read_keeps_revision(jsm_script_machine(s), id, job.revision);
+}
+
+static void a_standby_may_change_a_revision_in_any_entry(void **state)
+{
+    jsm_script_run(*state, "level 7");
+    set(*state, POLICY(KEY(RESEND_WINDOW) = N(100), KEY(UNIQUE) = TEXT("0")));
+    jsm_script_run(*state, "c1> tracked 0 0 5 [1,1]; c1> half-close; c2> tracked 0 0 5 [1,1]");
+    assert_true(keeps_revision(*state, 1));
+    set(*state,
+        POLICY(KEY(RESEND_WINDOW) = N(100), KEY(UNIQUE) = TEXT("0"), KEY(ON_DUPLICATE) = N(1)));
+    assert_false(keeps_revision(*state, 1));
+    jsm_script_run(*state, "c1> close; tick");
+    assert_true(keeps_revision(*state, 1));
+}
+
 static void a_job_that_will_not_run_is_forgotten(void **state)
 {
     set(*state,
@@ -270,6 +290,7 @@ int main(void)
         TEST(a_proxy_that_reattaches_does_not_doubt_itself),
         TEST(a_full_tube_keeps_no_standby),
         TEST(a_standby_never_replaces_a_newer_body),
+        TEST(a_standby_may_change_a_revision_in_any_entry),
         TEST(a_job_that_will_not_run_is_forgotten),
         TEST(a_superseded_put_does_not_absorb_the_retry_of_its_successor),
         TEST(a_worker_can_put_its_own_job_again),

@@ -114,7 +114,7 @@ static enum proposer_call call(struct caller *c, enum cb_op op, uint64_t id, con
     }
     struct cb_buf why = CB_BUF_NULL;
     enum proposer_call result =
-        proposer_call(d.p, commands, CB_OPERATIONS_MAX, on_replies, c, &why);
+        proposer_call(d.p, commands, NULL, CB_OPERATIONS_MAX, on_replies, c, &why);
     assert_true(cb_span_eq(cb_buf_span(&why), cb_span_str(expected)));
     cb_buf_fini(&why);
     desk_ack(&d, &b, 0);

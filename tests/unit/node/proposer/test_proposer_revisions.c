@@ -1,0 +1,158 @@
+/* A delete that names a revision never removes a job that a put has updated since. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "unit/node/proposer/desk.h"
+
+static struct desk d;
+static struct desk_stream proxy;
+static uint64_t n_requests;
+static unsigned n_deleted, n_refused;
+
+static void send(struct cb_command command)
+{
+    struct wire_request r = {.number = ++n_requests, .command = command};
+    r.command.conn = 1;
+    desk_send(&d, &proxy, &(struct wire_to_node){.requests = &r, .n_requests = 1});
+}
+
+static void put(unsigned key)
+{
+    char body[32];
+    (void)snprintf(body, sizeof(body), "{\"k\":%u,\"v\":%u}", key, (unsigned)n_requests);
+    send((struct cb_command){.op = CB_OP_PUT, .ttr = 60, .body = cb_span_str(body)});
+}
+
+static void start(void)
+{
+    const struct cb_policy policy = {
+        .pattern = cb_span_str("*"),
+        .values = {[CB_POLICY_UNIQUE] = {.is_set = true, .n = 1, .text = cb_span_str("k")},
+                   [CB_POLICY_ON_DUPLICATE] = {.is_set = true, .n = 1}}};
+    struct cb_buf set = CB_BUF_NULL;
+    cb_policy_encode(&set, &policy);
+    const struct jsm_item items[] = {
+        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_ORDER, .name = cb_span_str("test")},
+        {.kind = JSM_ITEM_OPERATION,
+         .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}}};
+    desk_init(&d);
+    jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = items, .n_items = 2});
+    cb_buf_fini(&set);
+    desk_serve(&d, 3);
+    desk_join(&d, &proxy, "p1");
+    n_requests = n_deleted = n_refused = 0;
+    send((struct cb_command){.op = CB_OP_CONN_OPEN});
+    desk_apply_all(&d);
+}
+
+static void stop(void)
+{
+    desk_close(&d, &proxy);
+    desk_fini(&d);
+}
+
+static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
+{
+    (void)owner;
+    assert_non_null(replies);
+    assert_int_equal(n, 1);
+    n_deleted += replies[0].code == CB_REPLY_DONE;
+    n_refused += replies[0].code == CB_REPLY_REFUSED;
+}
+
+static uint64_t revision_of(uint64_t id)
+{
+    struct jsm_job_view job;
+    return jsm_read_job(d.machine, id, &job) ? job.revision : CB_REVISION_UNKNOWN;
+}
+
+static void delete_job(uint64_t id, uint64_t revision)
+{
+    const struct cb_command command = {
+        .op = CB_OP_JOB_DELETE, .id = id, .tube = cb_span_str("default"), .count = JSM_STATES_ALL};
+    struct cb_buf why = CB_BUF_NULL;
+    assert_int_equal(proposer_call(d.p, &command, &revision, 1, on_replies, NULL, &why),
+                     PROPOSER_CALL_TAKEN);
+    proposer_turn(d.p);
+}
+
+/* The puts for another job fill the pipeline, so that the update is applied, in flight, or queued
+ * when the delete arrives. */
+static void an_update_before_the_delete_keeps_the_job(void **state)
+{
+    (void)state;
+    for (unsigned n_before = 0; n_before < 2 * CB_ENTRIES_IN_FLIGHT_FULL; n_before++) {
+        for (unsigned n_applied = 0; n_applied <= n_before + 1; n_applied++) {
+            start();
+            put(1);
+            desk_apply_all(&d);
+            uint64_t listed = revision_of(1);
+            for (unsigned i = 0; i < n_before; i++) {
+                put(2);
+            }
+            put(1);
+            for (unsigned i = 0; i < n_applied && d.n_applied < d.n_log; i++) {
+                desk_apply(&d);
+            }
+            delete_job(1, listed);
+            desk_apply_all(&d);
+            assert_int_equal(n_refused, 1);
+            delete_job(1, revision_of(1));
+            desk_apply_all(&d);
+            assert_int_equal(n_deleted, 1);
+            stop();
+        }
+    }
+}
+
+static void an_update_in_the_same_entry_keeps_the_job(void **state)
+{
+    (void)state;
+    start();
+    put(1);
+    desk_apply_all(&d);
+    d.store_is_behind = true;
+    put(1);
+    delete_job(1, revision_of(1));
+    d.store_is_behind = false;
+    proposer_turn(d.p);
+    desk_apply_all(&d);
+    assert_int_equal(n_refused, 1);
+    stop();
+}
+
+/* Each side gets its turn although the other never pauses. */
+static void deletes_and_puts_take_turns(void **state)
+{
+    (void)state;
+    enum { ROUNDS = 50 };
+    start();
+    for (unsigned key = 1; key <= ROUNDS; key++) {
+        put(key);
+    }
+    desk_apply_all(&d);
+    for (unsigned round = 1; round <= ROUNDS; round++) {
+        put(ROUNDS + round);
+        delete_job(round, revision_of(round));
+        desk_apply(&d);
+    }
+    assert_in_range(n_deleted, ROUNDS - 5, ROUNDS);
+    assert_in_range(jsm_read_next_id(d.machine), 2 * ROUNDS - 5, 2 * ROUNDS + 1);
+    desk_apply_all(&d);
+    assert_int_equal(n_deleted, ROUNDS);
+    stop();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_update_before_the_delete_keeps_the_job),
+        cmocka_unit_test(an_update_in_the_same_entry_keeps_the_job),
+        cmocka_unit_test(deletes_and_puts_take_turns),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
