@@ -38,7 +38,7 @@ enum wire_error wire_operations_decode(struct wire_operations *m, struct cb_span
     for (size_t i = 0; i < p->n_requests; i++) {
         e = wire_command_take(&commands[i], p->requests[i]);
         if (e != WIRE_OK || cb_op_specs[commands[i].op].role != CB_ROLE_OPERATOR ||
-            (p->n_revisions != 0 && p->revisions[i] != 0 && commands[i].op != CB_OP_JOB_DELETE)) {
+            (p->n_revisions != 0 && commands[i].op != CB_OP_JOB_DELETE)) {
             return e != WIRE_OK ? e : WIRE_BAD_OP;
         }
     }

@@ -139,7 +139,8 @@ static const struct wire_field job_row_fields[] = {
     [24] = WIRE_FIELD(wire_job_row, cause_ago_ms),
     [25] = WIRE_SPAN(wire_job_row, group, CB_GROUP_NAME_MAX),
     [26] = WIRE_FIELD(wire_job_row, is_behind),
-[27] = WIRE_FIELD(wire_job_row, place),
+    [27] = WIRE_FIELD(wire_job_row, place),
+    [28] = WIRE_FIELD(wire_job_row, revision),
 };
 static const struct wire_table job_row = WIRE_TABLE(job_row, job_row_fields, check_job_row);
 

@@ -44,8 +44,7 @@ enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
 #define WIRE_GROUPS_NUMBERS(X) X(1, count) X(2, throttled) X(3, blocked) X(4, jobs) X(5, blocked_ms)
 #define WIRE_JOB_NUMBERS(X) \
     X(1, id) X(2, priority) X(3, age_ms) X(4, left_ms) X(5, delay) X(6, ttr) X(7, reserves) \
-    X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size) X(15, attempts) \
-    X(28, revision)
+    X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size) X(15, attempts)
 /* clang-format on */
 
 #define X(number, name) uint64_t name;
@@ -78,7 +77,7 @@ struct wire_job_row {
     struct cb_span body;
     struct cb_span tube, origin, holder, holder_proxy, group;
     struct cb_span error; /* no part of the message: the tool adds it from the history */
-    uint64_t place;
+    uint64_t place, revision;
     bool is_behind;
     uint64_t due_age_ms, cause_ago_ms;
     WIRE_JOB_NUMBERS(X)

@@ -73,6 +73,15 @@ ctl_policies_source(const struct ctl_policies *all, struct cb_span tube, enum cb
     return is_inherited ? &all->inherited.all[0] : p;
 }
 
+bool ctl_policies_have(const struct ctl_policies *all, enum cb_policy_key key)
+{
+    bool found = all->inherited.n > 0 && cb_policy_get(&all->inherited.all[0], key) != NULL;
+    for (uint32_t i = 0; i < all->set.n; i++) {
+        found |= cb_policy_get(&all->set.all[i], key) != NULL;
+    }
+    return found;
+}
+
 bool ctl_policies_supplies_a_key(const struct cb_policies *set,
                                  const struct cb_policy *p,
                                  struct cb_span tube)

@@ -86,6 +86,12 @@ static void add(struct ctl_action *a,
     a->retrying += job->condition == CB_CONDITION_RETRYING;
 }
 
+/* Returns true if an update can take a job out of the selection. */
+static bool depends_on_updates(const struct ctl_selection *s)
+{
+    return ctl_filter_needs_bodies(&s->filter) || s->condition == CB_CONDITION_RETRYING;
+}
+
 struct listing {
     struct ctl_action *action;
     const struct ctl_selection *selection;
@@ -104,9 +110,9 @@ static void choose(void *data, const struct wire_job_row *job)
         return;
     }
     if (can_change(a->op, job)) {
-        /* An update can take a job out of such a selection, and a delete would lose the put. */
-        bool keeps_revision = a->op == CB_OP_JOB_DELETE && (ctl_filter_needs_bodies(&s->filter) ||
-                                                            s->condition == CB_CONDITION_RETRYING);
+        /* A put that updates a job is newer than the list, so a delete must not take its work. */
+        bool keeps_revision = a->op == CB_OP_JOB_DELETE &&
+                              (depends_on_updates(s) || job->revision != CB_REVISION_UNKNOWN);
         add(a, job, s->tube, s->state != 0 || s->condition != CB_CONDITION_NONE, keeps_revision);
     } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
@@ -134,26 +140,20 @@ static const struct entry *first_entry(const struct ctl_action *a)
 }
 
 /* Checks the next `n` jobs. An older cluster has no revisions, so there the policies must rule out
- * an update. Under `unique` they do not, because on-duplicate can be set at any moment. */
+ * an update: in every tube, because jobs can move, and ever since the listing began. */
 static bool check_revisions(const struct ctl_action *a, struct ctl_queue *q, size_t n)
 {
-    struct ctl_policies all = {0};
-    const struct entry *checked = NULL;
-    bool ok = true;
-    for (const struct entry *e = first_entry(a); ok && n > 0; e++, n--) {
-        if (e->revision != CB_REVISION_UNKNOWN || (checked != NULL && checked->tube == e->tube)) {
-            continue;
-        }
-        checked = e;
-        ok = ctl_policies_read(q->leader, &all) &&
-             (cb_policy_get(ctl_policies_source(&all, cb_span_str(tube_of(a, e)), CB_POLICY_UNIQUE),
-                            CB_POLICY_UNIQUE) == NULL ||
-              CB_FAIL(q->error,
-                      "%s has the policy key unique, so a put can update a job just before it is "
-                      "deleted; "
-                      "upgrade all members to 0.6.0 or later, or delete the jobs by id",
-                      tube_of(a, e)));
+    while (n > 0 && first_entry(a)[n - 1].revision != CB_REVISION_UNKNOWN) {
+        n--;
     }
+    struct ctl_policies all = {0};
+    bool ok =
+        n == 0 ||
+        (ctl_policies_read(q->leader, &all) &&
+         ((all.version == a->policies_version && !ctl_policies_have(&all, CB_POLICY_UNIQUE)) ||
+          CB_FAIL(q->error, "the policies have the key unique or are being changed, so a put could "
+                            "update a job just before it is deleted; upgrade all members to 0.6.0 "
+                            "or later, or delete the jobs by id")));
     ctl_policies_fini(&all);
     return ok;
 }
@@ -165,11 +165,17 @@ static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_
             q->error,
             "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
     }
-    return a->op == CB_OP_JOB_DELETE ||
-           (a->op == CB_OP_REDRIVE
-                ? ctl_admin_check_release(q->leader, q->targets, a->op, "redriving jobs")
-                : ctl_admin_check_level(q->leader, q->targets, cb_op_specs[a->op].level,
-                                        "burying or kicking a selection"));
+    if (a->op == CB_OP_JOB_DELETE) {
+        struct ctl_policies all = {0};
+        bool ok = !depends_on_updates(s) || ctl_policies_read(q->leader, &all);
+        a->policies_version = all.version;
+        ctl_policies_fini(&all);
+        return ok;
+    }
+    return a->op == CB_OP_REDRIVE
+               ? ctl_admin_check_release(q->leader, q->targets, a->op, "redriving jobs")
+               : ctl_admin_check_level(q->leader, q->targets, cb_op_specs[a->op].level,
+                                       "burying or kicking a selection");
 }
 
 bool ctl_action_list(struct ctl_action *a,

@@ -25,8 +25,9 @@ struct ctl_action {
     uint64_t dead_letters, retrying; /* of the listed jobs */
     /* Failed jobs that cannot be redriven: only Symfony can, or a namespace hides their origin. */
     uint64_t of_symfony, from_outside;
-    uint64_t from;     /* where an unfinished listing continues; otherwise 0 */
-    uint64_t below_id; /* all jobs have a lower id */
+    uint64_t from;             /* where an unfinished listing continues; otherwise 0 */
+    uint64_t below_id;         /* all jobs have a lower id */
+    uint64_t policies_version; /* from before the listing */
     struct cb_buf jobs, tubes;
 };
 

@@ -282,11 +282,15 @@ static bool add_requests(struct proposer *p)
     struct cb_list *it;
     while ((it = cb_list_first(&p->queued)) != NULL) {
         s = CB_CONTAINER(it, struct prop_session, queued);
-        size_t turn_end = bytes + TURN_BYTES;
-        while (cb_list_is_linked(&s->queued) && bytes < turn_end) {
-            if (!add_request(p, s, &bytes)) {
+        size_t turn_start = bytes;
+        while (cb_list_is_linked(&s->queued) && bytes < turn_start + TURN_BYTES) {
+            if (add_request(p, s, &bytes)) {
+                continue;
+            }
+            if (!p->is_draining || bytes == turn_start) {
                 return false;
             }
+            break; /* each drain ends a turn, or a series of them would keep the others waiting */
         }
         if (cb_list_is_linked(&s->queued)) {
             cb_list_remove(&s->queued);

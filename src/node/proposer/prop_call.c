@@ -64,7 +64,7 @@ bool prop_call_add(struct proposer *p, const struct jsm_item *operation)
     uint64_t revision = cb_load_le(cb_buf_span(&p->revisions).ptr, sizeof(revision));
     struct jsm_item item = *operation;
     if (revision == 0) {
-        p->may_update = true;
+        p->may_update |= item.command.op != CB_OP_JOB_DELETE;
     } else if (p->may_update || p->n_flights > 0) {
         p->is_draining = true;
         return false;

@@ -91,6 +91,8 @@ def clear_keeps_a_job_that_got_another_body(options):
             client.release(client.reserve_job(updated := client.put(b'{"id":0,"v":"bad"}'))[0], delay=MONTH)
             is_kept(lambda: None, "--retrying", via, delay=MONTH)
             client.put(b'{"id":0,"v":"bad"}')
+            equal(cleared_after(c, lambda: client.put(b'{"id":0,"v":"bad"}'), via), (0, "deleted 0 jobs\n"),
+                  "a whole tube")
             equal(c.tool.json("clear", "default", *bad, "--yes"), {"deleted": 1}, "a job without an update")
 
 
@@ -112,6 +114,14 @@ def an_older_leader_deletes_no_job_that_a_put_can_update(options):
         job = client.put(b'{"id":0,"v":"bad"}')
         c.tool("clear", "default", *bad, "--yes", code=1)
 
+        def toggle():
+            for value in "json:id", "none":
+                c.tool("policy", "set", "default", f"unique={value}", c.via_nodes)
+
+        toggle()
+        equal(cleared_after(c, toggle, *bad)[0], 1, "the exit status after a brief policy")
+        c.tool("policy", "set", "default", "unique=json:id", c.via_nodes)
+
         def update():
             lead("n1")
             c.tool("policy", "set", "default", "on-duplicate=update", c.via_nodes)
@@ -120,6 +130,7 @@ def an_older_leader_deletes_no_job_that_a_put_can_update(options):
         lead("n2")
         equal(cleared_after(c, update, *bad)[0], 1, "the exit status")
         equal(client.peek(job)[1], b'{"id":0,"v":"good"}', "the body")
+        equal(c.tool.json("clear", "default", "--yes", c.via_nodes), {"deleted": 1}, "the whole tube")
 
 
 def clear_does_not_overtake_a_change_of_the_policies(options):

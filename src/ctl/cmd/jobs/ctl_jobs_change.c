@@ -388,7 +388,8 @@ const struct cli_command cmd_clear = {
     .most = 1,
     .summary = "delete the jobs of a tube",
     .description = "Counts the jobs of a tube, prompts for confirmation, and deletes exactly "
-                   "those. Keeps a job that is reserved by then, or has left the given state.",
+                   "those. Keeps a job that is reserved by then, has left the given state, or was "
+                   "updated by a put.",
     .examples = "coolbeans clear emails --state buried\n"
                 "coolbeans clear exports --where tenant=7",
     .effect = CLI_CHANGES,

@@ -94,7 +94,7 @@ static bool is_confirmed(struct cli *cli, const struct ctl_selection *s, const s
             s->filter.group != NULL || ctl_filter_needs_bodies(&s->filter)
                 ? ", matching the selection"
                 : "");
-    if (a->dead_letters + a->retrying > 0) {
+    if (s->condition != CB_CONDITION_RETRYING && a->dead_letters + a->retrying > 0) {
         fprintf(stderr, "That includes %" PRIu64 " dead letter%s and %" PRIu64 " retrying job%s.\n",
                 a->dead_letters, ctl_text_plural(a->dead_letters), a->retrying,
                 ctl_text_plural(a->retrying));

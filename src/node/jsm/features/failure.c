@@ -83,11 +83,10 @@ static enum cb_condition condition_of(const struct jsm_job *j, unsigned state)
     }
     if (state == CB_STATE_DELAYED) {
         uint32_t cause = cause_of(j, state);
-        /* An update keeps the stored cause, but the new body has not run yet. */
-        bool is_updated =
-            jsm_extras_of(j)->version != 0 && j->reserves == 0 && j->body_condition == 0;
-        return cause != 0 && cause != CB_CAUSE_POSTPONED && !is_updated ? CB_CONDITION_RETRYING
-                                                                        : CB_CONDITION_NONE;
+        /* A put that matches the job keeps the stored cause, but its work has not been tried. */
+        bool is_fresh = j->reserves == 0 && j->body_condition == CB_CONDITION_NONE;
+        return cause != 0 && cause != CB_CAUSE_POSTPONED && !is_fresh ? CB_CONDITION_RETRYING
+                                                                      : CB_CONDITION_NONE;
     }
     return state == CB_STATE_BURIED ? CB_CONDITION_FAILED : CB_CONDITION_NONE;
 }

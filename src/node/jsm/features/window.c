@@ -482,7 +482,7 @@ void jsm_windows_init(struct jsm *m)
     struct jsm_windows *all = m->windows;
     struct cb_account *memory = &m->memory.windows;
     cb_list_init(&all->all);
-    cb_list_init(&all->released);
+    cb_list_init(&all->standbys);
     cb_list_init(&all->recent);
     cb_list_init(&all->retained);
     cb_map_init_charged(&all->open_by_body, memory);

@@ -26,7 +26,7 @@ struct jsm_windows {
     struct cb_list retained;    /* older recent puts that equal an open put */
     struct cb_map recent_by_body;
     uint64_t recent_after_ns; /* the table may lack puts up to this time */
-    struct cb_list released;  /* standbys that are about to become jobs */
+    struct cb_list standbys;
     uint32_t n_standbys;
     uint64_t standby_bytes;
 };
@@ -99,12 +99,13 @@ struct jsm_recent {
 struct jsm_standby {
     struct jsm_stored stored;
     uint64_t seq;
-    struct jsm_timer timer; /* when it becomes a job */
-    struct jsm_conn *conn;  /* of the open put; NULL once that reply is known to have arrived */
-    uint64_t request;       /* the open put */
-    bool is_late;           /* the open put is the standby itself, and its resend came first */
-    struct cb_list link;    /* in conn->standbys, or in jsm_windows.released */
-    struct cb_command put;  /* its tube and body point into `bytes` */
+    struct jsm_timer timer;  /* when it becomes a job */
+    struct jsm_conn *conn;   /* of the open put; NULL once that reply is known to have arrived */
+    uint64_t request;        /* the open put */
+    bool is_late;            /* the open put is the standby itself, and its resend came first */
+    struct cb_list link;     /* in conn->standbys */
+    struct cb_list all_link; /* in jsm_windows.standbys */
+    struct cb_command put;   /* its tube and body point into `bytes` */
     uint8_t bytes[];
 };
 
@@ -228,6 +229,7 @@ void jsm_standbys_release_soon(struct jsm_conn *c);
 void jsm_standbys_drop(struct jsm_conn *c);
 /* Its timer is due. */
 void jsm_standby_run(struct jsm *m, struct jsm_timer *timer);
+bool jsm_standbys_exist_for(const struct jsm_tube *t);
 void jsm_standbys_fini(struct jsm *m);
 /* Appends a request of a connection, which may be NULL, and a flag that needs the connection. */
 void jsm_request_encode(const struct jsm_conn *c, uint64_t request, bool flag, struct cb_buf *out);

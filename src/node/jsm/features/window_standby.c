@@ -39,7 +39,11 @@ static struct jsm_standby *add(struct jsm *m, const struct jsm_standby *fields, 
     jsm_stored_init(&s->stored, JSM_RECORD_STANDBY);
     jsm_timer_init(&s->timer);
     jsm_timer_set(m, &s->timer, due_ns, JSM_DUE_STANDBY, s->seq);
-    cb_list_push_back(s->conn != NULL ? &s->conn->standbys : &m->windows->released, &s->link);
+    cb_list_push_back(&m->windows->standbys, &s->all_link);
+    cb_list_init(&s->link);
+    if (s->conn != NULL) {
+        cb_list_push_back(&s->conn->standbys, &s->link);
+    }
     m->windows->n_standbys++;
     m->windows->standby_bytes += put->body.len;
     return s;
@@ -50,6 +54,7 @@ static void destroy(struct jsm *m, struct jsm_standby *s)
     jsm_record_delete(m, &s->stored);
     jsm_timer_cancel(m, &s->timer);
     cb_list_remove(&s->link);
+    cb_list_remove(&s->all_link);
     m->windows->n_standbys--;
     m->windows->standby_bytes -= s->put.body.len;
     cb_account_free(&m->memory.jobs, s, sizeof(*s) + s->put.tube.len + s->put.body.len);
@@ -90,7 +95,6 @@ static void release(struct jsm_standby *s)
     }
     s->conn = NULL;
     cb_list_remove(&s->link);
-    cb_list_push_back(&m->windows->released, &s->link);
     run_at(m, s, m->now_ns);
 }
 
@@ -151,24 +155,24 @@ void jsm_standby_run(struct jsm *m, struct jsm_timer *timer)
     destroy(m, s);
 }
 
-static void destroy_all(struct jsm *m, struct cb_list *list)
+bool jsm_standbys_exist_for(const struct jsm_tube *t)
 {
-    CB_LIST_FOREACH_SAFE(it, tmp, list)
+    CB_LIST_FOREACH(it, &t->machine->windows->standbys)
     {
-        destroy(m, CB_CONTAINER(it, struct jsm_standby, link));
+        if (cb_span_eq(CB_CONTAINER(it, struct jsm_standby, all_link)->put.tube,
+                       jsm_tube_name(t))) {
+            return true;
+        }
     }
+    return false;
 }
 
 void jsm_standbys_fini(struct jsm *m)
 {
-    CB_LIST_FOREACH(at, &m->sessions)
+    CB_LIST_FOREACH_SAFE(it, tmp, &m->windows->standbys)
     {
-        CB_LIST_FOREACH(it, &CB_CONTAINER(at, struct jsm_session, link)->conns)
-        {
-            destroy_all(m, &CB_CONTAINER(it, struct jsm_conn, link)->standbys);
-        }
+        destroy(m, CB_CONTAINER(it, struct jsm_standby, all_link));
     }
-    destroy_all(m, &m->windows->released);
 }
 
 /* ---- records ---- */

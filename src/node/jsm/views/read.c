@@ -67,23 +67,23 @@ bool jsm_read_tube(const struct jsm *m, struct cb_span name, struct jsm_tube_vie
     return t != NULL;
 }
 
+/* A put that matches the job resets its `reserves`, and an update also raises its version. */
 static uint64_t revision_of(const struct jsm_job *j)
 {
     const struct jsm_extras *x = jsm_extras_of(j);
     if (x->key_len == 0) {
         return CB_REVISION_FINAL;
     }
-    return jsm_has(j->tube->machine, JSM_RULE_BODY_VERSIONS) ? CB_REVISION_FINAL + 1 + x->version
-                                                             : CB_REVISION_UNKNOWN;
+    return jsm_has(j->tube->machine, JSM_RULE_BODY_VERSIONS)
+               ? CB_REVISION_FINAL + 1 + 2 * x->version + (j->reserves > 0)
+               : CB_REVISION_UNKNOWN;
 }
 
-/* A standby from before on-duplicate=update was set becomes a put when its timer runs. Standbys are
- * rare and brief, and have no index by tube, so any of them counts. */
+/* A standby becomes a put when its timer runs. */
 bool jsm_read_keeps_revision(const struct jsm *m, uint64_t id, uint64_t revision)
 {
     const struct jsm_job *j = jsm_job_get(m, id);
-    return j != NULL && revision_of(j) == revision &&
-           (m->windows->n_standbys == 0 || !cb_policy_updates(j->tube->policy));
+    return j != NULL && revision_of(j) == revision && !jsm_standbys_exist_for(j->tube);
 }
 
 void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_view *out)

@@ -50,19 +50,22 @@ static void failures_need_no_policy(void **state)
     }
 }
 
-static void an_updated_job_is_not_retrying(void **state)
+static void a_job_that_a_put_has_matched_is_not_retrying(void **state)
 {
     (void)state;
-    for (int reload = 0; reload < 2; reload++) {
-        struct jsm_script *s = jsm_script_create(reload);
+    for (int i = 0; i < 4; i++) {
+        struct jsm_script *s = jsm_script_create(i % 2);
+        struct jsm_job_view listed;
         jsm_script_run(s, "level 7");
-        set(s, POLICY(KEY(UNIQUE) = TEXT(""), KEY(ON_DUPLICATE) = N(1)));
+        set(s, i < 2 ? POLICY(KEY(UNIQUE) = N(1))
+                     : POLICY(KEY(UNIQUE) = N(1), KEY(ON_DUPLICATE) = N(1)));
         jsm_script_run(s, "c1> put 0 0 60 a; c1> reserve; c1> release 1 0 30");
         assert_int_equal(tube_of(s, "default").retrying, 1);
-        jsm_script_run(s, "ack p1 3; c1> put 0 20 60 a => INSERTED 1; +1");
-        assert_int_equal(tube_of(s, "default").delayed, 1);
+        assert_true(jsm_read_job(jsm_script_machine(s), 1, &listed));
+        jsm_script_run(s, "ack p1 3; c1> put 0 20 60 a => INSERTED 1; +1; tube default delayed=1");
         assert_int_equal(tube_of(s, "default").retrying, 0);
-        jsm_script_run(s, "+20; c1> reserve; c1> release 1 0 30");
+        assert_false(jsm_read_keeps_revision(jsm_script_machine(s), 1, listed.revision));
+        jsm_script_run(s, "+30; c1> reserve; c1> release 1 0 30");
         assert_int_equal(tube_of(s, "default").retrying, 1);
         jsm_script_destroy(s);
     }
@@ -229,7 +232,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(failures_need_no_policy),
-        cmocka_unit_test(an_updated_job_is_not_retrying),
+        cmocka_unit_test(a_job_that_a_put_has_matched_is_not_retrying),
         cmocka_unit_test(policies_decide_what_a_failure_is),
         cmocka_unit_test(figures_outlive_an_empty_tube_and_then_age),
         cmocka_unit_test(a_release_that_does_not_count_is_a_failure_after_an_error_text),

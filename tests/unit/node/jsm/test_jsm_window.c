@@ -153,11 +153,10 @@ static void a_standby_may_change_a_revision_in_any_entry(void **state)
 {
     jsm_script_run(*state, "level 7");
     set(*state, POLICY(KEY(RESEND_WINDOW) = N(100), KEY(UNIQUE) = TEXT("0")));
-    jsm_script_run(*state, "c1> tracked 0 0 5 [1,1]; c1> half-close; c2> tracked 0 0 5 [1,1]");
-    assert_true(keeps_revision(*state, 1));
-    set(*state,
-        POLICY(KEY(RESEND_WINDOW) = N(100), KEY(UNIQUE) = TEXT("0"), KEY(ON_DUPLICATE) = N(1)));
+    jsm_script_run(*state, "c1> tracked 0 0 5 [1,1]; c1> half-close; c2> tracked 0 0 5 [1,1]\n"
+                           "d1> use other; d1> put 0 0 5 [1,1] => INSERTED 2");
     assert_false(keeps_revision(*state, 1));
+    assert_true(keeps_revision(*state, 2));
     jsm_script_run(*state, "c1> close; tick");
     assert_true(keeps_revision(*state, 1));
 }

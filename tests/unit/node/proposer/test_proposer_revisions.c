@@ -147,12 +147,54 @@ static void deletes_and_puts_take_turns(void **state)
     stop();
 }
 
+static void deletes_with_and_without_a_revision_share_an_entry(void **state)
+{
+    (void)state;
+    start();
+    d.store_is_behind = true;
+    for (unsigned i = 0; i < 100; i++) {
+        delete_job(1, i % 2 * CB_REVISION_FINAL);
+    }
+    unsigned before = d.n_log;
+    d.store_is_behind = false;
+    proposer_turn(d.p);
+    desk_apply_all(&d);
+    assert_int_equal(n_refused, 100);
+    assert_int_equal(d.n_log, before + 1);
+    stop();
+}
+
+/* Each delete needs an entry of its own, because another operation precedes it. */
+static void a_series_of_drains_keeps_no_session_waiting(void **state)
+{
+    (void)state;
+    const struct cb_command other = {.op = CB_OP_RAISE_NEXT_ID, .id = 1};
+    struct cb_buf why = CB_BUF_NULL;
+    start();
+    d.store_is_behind = true;
+    for (unsigned i = 0; i < 100; i++) {
+        assert_int_equal(proposer_call(d.p, &other, NULL, 1, on_replies, NULL, &why),
+                         PROPOSER_CALL_TAKEN);
+        delete_job(999, CB_REVISION_FINAL);
+    }
+    put(1);
+    d.store_is_behind = false;
+    proposer_turn(d.p);
+    desk_apply(&d);
+    assert_int_equal(jsm_read_next_id(d.machine), 2);
+    desk_apply_all(&d);
+    assert_int_equal(n_refused, 100);
+    stop();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_update_before_the_delete_keeps_the_job),
         cmocka_unit_test(an_update_in_the_same_entry_keeps_the_job),
         cmocka_unit_test(deletes_and_puts_take_turns),
+        cmocka_unit_test(deletes_with_and_without_a_revision_share_an_entry),
+        cmocka_unit_test(a_series_of_drains_keeps_no_session_waiting),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
