@@ -28,6 +28,7 @@ def ctest(preset: str, *selection: str) -> list[str]:
 
 def all_checks() -> Iterator[Check]:
     yield Check("tools/kubernetes", ["scripts/kubernetes-tools", "--guest"])
+    yield Check("tools/guest", ["scripts/setup", "--guest"])
     yield Check("ci/all", ["scripts/test", "--ci"], reports="build/results/*.junit.xml")
     yield Check("tsan/all", ctest("tsan", "-j2", "--timeout", "300", "-L", "^(unit|model|short)$"), "tsan")
     yield Check("clang/simulator", ctest("clang", "-R", "^sim_(determinism|mutants)$"), "clang")
