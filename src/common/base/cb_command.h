@@ -45,6 +45,10 @@ static inline bool cb_op_is_put(uint32_t op)
     return op == CB_OP_PUT || op == CB_OP_PUT_TRACKED || op == CB_OP_PUT_LATE;
 }
 
+/* A bit of `count` in JOB_DELETE, JOB_BURY and JOB_KICK that is no state's: the sender has seen the
+ * job as a dead letter. Only then does a namespace's operation follow it into an outside tube. */
+#define CB_SEEN_AS_DEAD_LETTER 1U
+
 /* Fields that the operation does not have are 0. */
 struct cb_command {
     enum cb_op op;

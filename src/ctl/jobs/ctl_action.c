@@ -22,6 +22,7 @@ struct entry {
     uint32_t kicks;
     uint32_t tube; /* the offset of its name in `tubes` */
     uint8_t state; /* that it must still have; 0: any that the operation can change */
+    bool is_dead_letter;
 };
 
 /* ---- the list ---- */
@@ -79,7 +80,8 @@ static void add(struct ctl_action *a,
                             .kicks = (uint32_t)job->kicks,
                             .revision = keeps_revision ? job->revision : CB_REVISION_FINAL,
                             .tube = add_tube(a, job->tube.len > 0 ? job->tube : cb_span_str(tube)),
-                            .state = keeps_state ? (uint8_t)job->state : 0};
+                            .state = keeps_state ? (uint8_t)job->state : 0,
+                            .is_dead_letter = job->origin.len > 0};
     cb_buf_append(&a->jobs, &e, sizeof(e));
     a->count++;
     a->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == CB_STATE_READY;
@@ -308,6 +310,7 @@ static struct cb_command command_for(const struct ctl_action *a, const struct en
         .op = a->op, .id = e->id, .tube = cb_span_str(tube_of(a, e)), .kicks = e->kicks};
     if (a->op != CB_OP_REDRIVE) {
         c.count = e->state != 0 ? BIT(e->state) : changeable_states(a->op);
+        c.count |= e->is_dead_letter ? CB_SEEN_AS_DEAD_LETTER : 0;
     } else if (a->to != NULL) {
         c.note = cb_span_str(a->to);
     }
@@ -408,12 +411,13 @@ bool ctl_action_on_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job 
 
 enum ctl_move_result ctl_move_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job)
 {
-    const struct cb_command command = {.op = op,
-                                       .id = job->row.id,
-                                       .tube = cb_span_str(job->tube),
-                                       .count = 1U << job->row.state,
-                                       .reserves = (uint32_t)job->row.reserves,
-                                       .kicks = (uint32_t)job->row.kicks};
+    const struct cb_command command = {
+        .op = op,
+        .id = job->row.id,
+        .tube = cb_span_str(job->tube),
+        .count = BIT(job->row.state) | (job->row.origin.len > 0 ? CB_SEEN_AS_DEAD_LETTER : 0),
+        .reserves = (uint32_t)job->row.reserves,
+        .kicks = (uint32_t)job->row.kicks};
     struct cb_reply reply;
     if (!ctl_admin_apply(q->leader, &command, 1, &reply)) {
         q->is_lost = true;

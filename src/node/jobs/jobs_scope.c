@@ -313,7 +313,8 @@ translate_tube(struct jobs_scope_call *call, const struct jsm *m, struct cb_span
     if (!enter(call, ns, &c->tube, call->names[i][0])) {
         return false;
     }
-    if (!jsm_read_job(m, c->id, &job) || !jsm_namespace_has_letter(ns, &job) ||
+    bool means_letter = c->op == CB_OP_REDRIVE || (c->count & CB_SEEN_AS_DEAD_LETTER) != 0;
+    if (!means_letter || !jsm_read_job(m, c->id, &job) || !jsm_namespace_has_letter(ns, &job) ||
         !cb_span_eq(job.origin, c->tube)) {
         return true;
     }

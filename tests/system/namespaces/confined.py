@@ -3,6 +3,8 @@
 another namespace. The lists come from the product, so a new entry fails here until its behavior is stated."""
 
 import contextlib
+import os
+import pty
 import re
 import urllib.error
 import urllib.request
@@ -75,7 +77,7 @@ METHODS = {
     "Jobs/ListNamespaces": [{}],
 }
 # The same for an operator's operations, with the numbers of Request's fields.
-JOB = {4: "{id}", 10: "{tube}", 8: 30}
+JOB = {4: "{id}", 10: "{tube}", 8: 31}  # every state, and CB_SEEN_AS_DEAD_LETTER
 OPERATIONS = {
     "JOB_DELETE": [JOB, {**JOB, 16: 1}],
     "JOB_BURY": [JOB, {**JOB, 16: 1}],
@@ -329,6 +331,22 @@ def a_dead_letter_that_a_put_can_update_is_deleted(options):
         equal(shop.json("clear", "mail", "--failed", "--grep", "letter 3", "--yes"), {"deleted": 1}, "clear")
 
 
+def clear_keeps_a_job_that_became_a_dead_letter_meanwhile(options):
+    with two_teams(options, "meanwhile") as (c, shop, _), c.client() as worker:
+        c.tool("policy", "set", OUTSIDE, "dead-letter=none", "max-attempts=none")
+        c.tool("policy", "set", "*", "max-attempts=1", f"dead-letter={OUTSIDE}")
+        worker.use("shop/mail")
+        for words in (), ("--state", "ready"):
+            job, _ = worker.put(b"fails"), worker.put(b"waits")
+            keyboard, terminal = pty.openpty()
+            with shop.running("clear", "mail", *words, stdin=terminal) as clear:
+                check(any("This deletes 2 " in line for line in clear.stderr), "clear did not print the count")
+                worker.release(worker.reserve_job(job)[0])
+                os.write(keyboard, b"y\n")
+                equal(clear.stdout.read(), "deleted 1 job\n", "its output")
+            equal(worker.stats_job(job)["tube"], OUTSIDE, "the tube of the dead letter")
+
+
 def tails_leave_room(options):
     with two_teams(options, "tails") as (c, shop, blog), contextlib.ExitStack() as stack:
         def open_tails(bundle, most):
@@ -354,4 +372,5 @@ def tails_leave_room(options):
 
 if __name__ == "__main__":
     testing.main([nothing_of_the_neighbor, dead_letters_in_one_outside_tube, dead_letters_with_a_history,
-                  a_dead_letter_that_a_put_can_update_is_deleted, tails_leave_room])
+                  a_dead_letter_that_a_put_can_update_is_deleted, clear_keeps_a_job_that_became_a_dead_letter_meanwhile,
+                  tails_leave_room])
