@@ -122,6 +122,7 @@ void jobs_check(struct engine_client *c)
 void jobs_take_count(struct engine_client *c, uint64_t n_held)
 {
     struct client_jobs *jobs = &c->jobs;
+    jobs->is_check_due = false; /* a command that has waited for this read runs first */
     jobs->n_confirmed = cb_min(n_held, jobs->by_id.len);
     if (n_held == 0) {
         CB_LIST_FOREACH(it, &jobs->list)

@@ -91,6 +91,20 @@ static void a_job_counts_until_the_leader_shows_that_it_is_lost(CB_UNUSED void *
     rig_fini(r);
 }
 
+static void slow_checks_keep_no_command_waiting(CB_UNUSED void **state)
+{
+    start(WIRE_PROTOCOL_REVISION);
+    reserve(1, 1);
+    engine_client_watch_jobs(client(), r->now_ns);
+    rig_sends(r, HELD_JOBS, "DELETE");
+    rig_write(r, 0, "delete 1\r\n");
+    rig_sleep(r, 600); /* the next check is due */
+    rig_read_result(r, r->last_read, true)->held_jobs = 1;
+    rig_deliver(r, r->last_seq, last_request());
+    rig_sends(r, "DELETE id=1", "close");
+    rig_fini(r);
+}
+
 static void a_command_on_a_lost_job_overtakes_a_reserve(CB_UNUSED void **state)
 {
     start(WIRE_PROTOCOL_REVISION);
@@ -156,6 +170,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_number_of_jobs_is_tracked),
         cmocka_unit_test(a_job_counts_until_the_leader_shows_that_it_is_lost),
+        cmocka_unit_test(slow_checks_keep_no_command_waiting),
         cmocka_unit_test(a_command_on_a_lost_job_overtakes_a_reserve),
         cmocka_unit_test(doubt_after_a_handover_ends_when_the_client_holds_nothing),
         cmocka_unit_test(the_ids_of_lost_jobs_are_limited),
