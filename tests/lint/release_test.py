@@ -98,7 +98,7 @@ class Release(Scripted):
         self.assertEqual(self.results().result(self.known[0]).outcome, release.SKIPPED)
 
     def test_the_tests_of_one_ctest_run_side_by_side_and_each_has_its_result(self):
-        # Each of the first two waits for the other.
+        # The samples "one" and "two" poll for each other. "skips" skips on purpose, to show that this is recorded.
         scripts = {"one": "touch 1; until test -e 2; do sleep 0.1; done", "fails": "test -e fixed",
                    "two": "touch 2; until test -e 1; do sleep 0.1; done", "skips": "test -e fixed || exit 77"}
         (self.dir / "CTestTestfile.cmake").write_text("".join(
