@@ -197,6 +197,7 @@ struct wire_result {
     uint64_t id;
     struct cb_span body;
     struct cb_job_stats stats; /* id 0: there are none */
+    bool is_late;              /* the worker may not have time to run this ordered job */
 };
 
 /* Returns true if `count` is a flag, which has its own field in the message. */

@@ -223,6 +223,7 @@ static enum wire_error add_result(struct wire_to_proxy *m, const Coolbeans__V1__
         .count = p->count,
         .id = p->id,
         .body = wire_borrow(p->body),
+        .is_late = p->is_late != 0,
     };
     enum wire_error e = check_result(r);
     if (wire_result_has_flag(r)) {

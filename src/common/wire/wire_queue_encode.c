@@ -138,6 +138,7 @@ static Coolbeans__V1__Result *make_result(struct wire_arena *a, const struct wir
         .body = wire_lend(from->body),
         .flag = wire_result_has_flag(from) && from->count != 0,
         .stats = from->stats.id != 0 ? make_job_stats(a, &from->stats) : NULL,
+        .is_late = from->is_late,
     };
     return p;
 }

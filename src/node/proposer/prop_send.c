@@ -65,6 +65,20 @@ has_something(struct proposer *p, struct proposer_stream *st, const struct jsm_s
            has_ready_read(p, st) || prop_flow_can_unblock(p, st);
 }
 
+/* The TTR runs during a slow commit. If it ends while the worker runs an ordered job, a second
+ * worker can finish that job and overtake the first with the next one. A job that is gone may have
+ * been ordered. */
+static bool is_late(const struct proposer *p, const struct wire_result *grant)
+{
+    if (grant->stats.left_ns > grant->stats.ttr * CB_NS_PER_S / 2) {
+        return false;
+    }
+    struct jsm_job_view job;
+    return !jsm_read_job(p->machine, grant->id, &job) ||
+           (job.extras.group.len > 0 &&
+            cb_policy_is_ordered(cb_policies_match(jsm_read_policies(p->machine), job.tube)));
+}
+
 static void
 add_results(struct proposer *p, struct proposer_stream *st, const struct jsm_session *from)
 {
@@ -100,6 +114,7 @@ add_results(struct proposer *p, struct proposer_stream *st, const struct jsm_ses
         if (r.outcome == JSM_RESERVED && prop_read_grant_stats(p, st, &r, &out->stats)) {
             p->flow.message_bytes += STATS_SIZE + out->stats.tube.len + out->stats.origin.len;
         }
+        out->is_late = r.outcome == JSM_RESERVED && is_late(p, out);
         p->flow.message_bytes += RESULT_SIZE + r.body.len;
         p->counters.results_sent++;
     }

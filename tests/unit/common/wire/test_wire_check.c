@@ -321,7 +321,7 @@ static void cut_and_changed_messages_do_no_harm(void **state)
          .stats_kind = WIRE_STATS_JOB,
          .stats.job = {.tube = tubes[0], .state = CB_STATE_READY}},
     };
-    struct wire_result result = {1, 2, 3, WIRE_RESERVED, 0, 6, cb_span_str("body"), {0}};
+    struct wire_result result = {1, 2, 3, WIRE_RESERVED, 0, 6, cb_span_str("body"), {0}, false};
     struct wire_to_proxy m = {
         .has_attached = true, .results = &result, .n_results = 1, .reads = reads, .n_reads = 3};
     struct cb_buf b = CB_BUF_NULL;

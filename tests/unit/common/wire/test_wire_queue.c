@@ -99,8 +99,8 @@ static void to_proxy_is_frozen(void **state)
     (void)state;
     struct cb_span tubes[] = {cb_span_str("default"), cb_span_str("b")};
     struct wire_result results[] = {
-        {1, 2, 3, WIRE_RESERVED, 0, 6, cb_span_str("body"), {0}},
-        {2, 4, 5, WIRE_WATCHING, 7, 0, CB_SPAN_NULL, {0}},
+        {1, 2, 3, WIRE_RESERVED, 0, 6, cb_span_str("body"), {0}, false},
+        {2, 4, 5, WIRE_WATCHING, 7, 0, CB_SPAN_NULL, {0}, false},
     };
     struct wire_read_result reads[3] = {
         {.read = 11,
