@@ -253,6 +253,16 @@ void cb_policies_fini(struct cb_policies *set)
     *set = (struct cb_policies){0};
 }
 
+bool cb_policies_have(const struct cb_policies *set, enum cb_policy_key key)
+{
+    for (uint32_t i = 0; i < set->n; i++) {
+        if (cb_policy_get(&set->all[i], key) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint32_t cb_policies_level(const struct cb_policies *set)
 {
     uint64_t level = 0;

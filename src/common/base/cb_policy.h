@@ -107,6 +107,8 @@ enum cb_policies_error cb_policies_decode(struct cb_policies *set, struct cb_spa
 void cb_policies_fini(struct cb_policies *set);
 /* Returns the feature level that a decoded set needs; 0 if it is empty. */
 uint32_t cb_policies_level(const struct cb_policies *set);
+/* Returns true if any policy of a decoded set turns the key on. */
+bool cb_policies_have(const struct cb_policies *set, enum cb_policy_key key);
 
 /* From this feature level on, `expire` deletes no job for which cb_policies_spare returns true. */
 #define CB_POLICY_LEVEL_SPARES 6

@@ -53,12 +53,7 @@ overdue_sink(struct overdue *o, const struct cb_policies *set, uint32_t level, u
 {
     *o = (struct overdue){
         .sink = {.begin = on_begin, .job = on_job}, .set = set, .level = level, .now_ns = now_ns};
-    for (uint32_t i = 0; i < set->n; i++) {
-        if (cb_policy_get(&set->all[i], CB_POLICY_EXPIRE) != NULL) {
-            return &o->sink;
-        }
-    }
-    return NULL;
+    return cb_policies_have(set, CB_POLICY_EXPIRE) ? &o->sink : NULL;
 }
 
 bool overdue_warn(const struct overdue *o, const char *source)

@@ -6,16 +6,6 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_json.h"
 
-bool ctl_groups_are_used(const struct cb_policies *set)
-{
-    for (uint32_t i = 0; i < set->n; i++) {
-        if (cb_policy_get(&set->all[i], CB_POLICY_GROUP) != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static const char *blocker_state(const struct wire_group_row *g)
 {
     return ctl_text_state((uint32_t)g->blocker_state);

@@ -10,9 +10,6 @@
 #include "common/base/cb_policy.h"
 #include "common/wire/wire_jobs.h"
 
-/* Returns true if any policy has `group`. */
-bool ctl_groups_are_used(const struct cb_policies *set);
-
 /* Both take the reply to a query for one tube, and show its largest and its blocked groups. */
 void ctl_groups_print(struct cb_buf *out, const struct wire_tube_page *page);
 json_t *ctl_groups_json(const struct wire_tube_page *page);

@@ -23,10 +23,7 @@ static bool has_resend_window(struct proposer *p)
     const struct cb_policies *set = jsm_read_policies(p->machine);
     if (p->order.policies_version != jsm_read_policies_version(p->machine)) {
         p->order.policies_version = jsm_read_policies_version(p->machine);
-        p->order.is_needed = false;
-        for (uint32_t i = 0; i < set->n; i++) {
-            p->order.is_needed |= cb_policy_get(&set->all[i], CB_POLICY_RESEND_WINDOW) != NULL;
-        }
+        p->order.is_needed = cb_policies_have(set, CB_POLICY_RESEND_WINDOW);
     }
     return p->order.is_needed;
 }

@@ -128,7 +128,8 @@ static void note_ungrouped_jobs(struct run *r)
 {
     struct ctl_tubes tubes = {0};
     uint64_t n = 0;
-    if (ctl_groups_are_used(&r->change.after) && !ctl_queue_tubes(r->queue, NULL, &tubes)) {
+    if (cb_policies_have(&r->change.after, CB_POLICY_GROUP) &&
+        !ctl_queue_tubes(r->queue, NULL, &tubes)) {
         fprintf(stderr, "note: cannot count the jobs that have no group: %.*s\n",
                 CTL_TEXT(cb_buf_span(r->queue->error)));
         cb_buf_clear(r->queue->error);
