@@ -73,13 +73,10 @@ ctl_policies_source(const struct ctl_policies *all, struct cb_span tube, enum cb
     return is_inherited ? &all->inherited.all[0] : p;
 }
 
-bool ctl_policies_have(const struct ctl_policies *all, enum cb_policy_key key)
+bool ctl_policies_have(const struct ctl_policies *all, struct cb_span tube, enum cb_policy_key key)
 {
-    bool found = all->inherited.n > 0 && cb_policy_get(&all->inherited.all[0], key) != NULL;
-    for (uint32_t i = 0; i < all->set.n; i++) {
-        found |= cb_policy_get(&all->set.all[i], key) != NULL;
-    }
-    return found;
+    const struct cb_policy *p = ctl_policies_source(all, tube, key);
+    return p != NULL && p->values[key].n != 0;
 }
 
 bool ctl_policies_supplies_a_key(const struct cb_policies *set,

@@ -34,8 +34,8 @@ void ctl_policies_fini(struct ctl_policies *p);
  * namespace it falls back on an inherited policy, whose pattern says so. */
 const struct cb_policy *
 ctl_policies_source(const struct ctl_policies *all, struct cb_span tube, enum cb_policy_key key);
-/* Returns true if any policy turns the key on. */
-bool ctl_policies_have(const struct ctl_policies *all, enum cb_policy_key key);
+/* Returns true if the key is on for the tube. */
+bool ctl_policies_have(const struct ctl_policies *all, struct cb_span tube, enum cb_policy_key key);
 /* Returns true if `p` is the supplier of any key of the tube. */
 bool ctl_policies_supplies_a_key(const struct cb_policies *set,
                                  const struct cb_policy *p,

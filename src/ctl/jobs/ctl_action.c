@@ -18,7 +18,7 @@ _Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
 
 struct entry {
     uint64_t id, place;
-    uint64_t revision; /* that it must still have; CB_REVISION_FINAL: any */
+    uint64_t revision; /* that it must still have, or a delete would take a newer put's work */
     uint32_t kicks;
     uint32_t tube; /* the offset of its name in `tubes` */
     uint8_t state; /* that it must still have; 0: any that the operation can change */
@@ -66,11 +66,8 @@ static uint32_t add_tube(struct ctl_action *a, struct cb_span name)
     return (uint32_t)at;
 }
 
-static void add(struct ctl_action *a,
-                const struct wire_job_row *job,
-                const char *tube,
-                bool keeps_state,
-                bool keeps_revision)
+static void
+add(struct ctl_action *a, const struct wire_job_row *job, const char *tube, bool keeps_state)
 {
     /* A waiting worker gets the first job of a group that becomes ready, and also the next one when
      * the first is deleted. So a group is deleted from its end. */
@@ -78,7 +75,8 @@ static void add(struct ctl_action *a,
     const struct entry e = {.id = job->id,
                             .place = is_reversed ? UINT64_MAX - job->place : job->place,
                             .kicks = (uint32_t)job->kicks,
-                            .revision = keeps_revision ? job->revision : CB_REVISION_FINAL,
+                            .revision =
+                                a->op == CB_OP_JOB_DELETE ? job->revision : CB_REVISION_FINAL,
                             .tube = add_tube(a, job->tube.len > 0 ? job->tube : cb_span_str(tube)),
                             .state = keeps_state ? (uint8_t)job->state : 0,
                             .is_dead_letter = job->origin.len > 0};
@@ -86,12 +84,6 @@ static void add(struct ctl_action *a,
     a->count++;
     a->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == CB_STATE_READY;
     a->retrying += job->condition == CB_CONDITION_RETRYING;
-}
-
-/* Returns true if an update can take a job out of the selection. */
-static bool depends_on_updates(const struct ctl_selection *s)
-{
-    return ctl_filter_needs_bodies(&s->filter) || s->condition == CB_CONDITION_RETRYING;
 }
 
 struct listing {
@@ -112,10 +104,7 @@ static void choose(void *data, const struct wire_job_row *job)
         return;
     }
     if (can_change(a->op, job)) {
-        /* A put that updates a job is newer than the list, so a delete must not take its work. */
-        bool keeps_revision = a->op == CB_OP_JOB_DELETE &&
-                              (depends_on_updates(s) || job->revision != CB_REVISION_UNKNOWN);
-        add(a, job, s->tube, s->state != 0 || s->condition != CB_CONDITION_NONE, keeps_revision);
+        add(a, job, s->tube, s->state != 0 || s->condition != CB_CONDITION_NONE);
     } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
         bool is_outside = l->is_in_namespace && job->cause != CB_CAUSE_EXCEPTION;
@@ -142,37 +131,40 @@ static const struct entry *first_entry(const struct ctl_action *a)
 }
 
 /* Checks the next `n` jobs. An older cluster has no revisions, so there the policies must rule out
- * an update: in every tube, because jobs can move, and ever since the listing began. */
-static bool check_revisions(const struct ctl_action *a, struct ctl_queue *q, size_t n)
+ * an update. If one would take a job out of the selection, no job may have a key, because a policy
+ * can change right after this check, and a key outlasts its policy. */
+static bool check_revisions(struct ctl_action *a, struct ctl_queue *q, size_t n)
 {
     while (n > 0 && first_entry(a)[n - 1].revision != CB_REVISION_UNKNOWN) {
         n--;
     }
     struct ctl_policies all = {0};
-    bool ok =
-        n == 0 ||
-        (ctl_policies_read(q->leader, &all) &&
-         ((all.version == a->policies_version && !ctl_policies_have(&all, CB_POLICY_UNIQUE)) ||
-          CB_FAIL(q->error, "the policies have the key unique or are being changed, so a put could "
-                            "update a job just before it is deleted; upgrade all members to 0.6.0 "
-                            "or later, or delete the jobs by id")));
+    if (n == 0 || !ctl_policies_read(q->leader, &all)) {
+        return n == 0;
+    }
+    /* A change can hide an update that has happened since the first check. */
+    bool is_safe = all.version == 0 || (!a->depends_on_updates &&
+                                        (!a->is_checked || all.version == a->policies_version));
+    a->policies_version = a->is_checked ? a->policies_version : all.version;
+    a->is_checked = true;
+    for (const struct entry *e = first_entry(a); is_safe && e < first_entry(a) + n; e++) {
+        is_safe = e->revision != CB_REVISION_UNKNOWN ||
+                  !ctl_policies_have(&all, cb_span_str(tube_of(a, e)), CB_POLICY_ON_DUPLICATE);
+    }
     ctl_policies_fini(&all);
-    return ok;
+    return is_safe ||
+           CB_FAIL(q->error, "a policy could let a put update a job just before it is deleted; "
+                             "upgrade all members to 0.6.0 or later, or run 'coolbeans delete ID'");
 }
 
 static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_selection *s)
 {
-    if (s->state == CB_STATE_RESERVED && a->op == CB_OP_JOB_DELETE) {
-        return CB_FAIL(
-            q->error,
-            "cannot clear reserved jobs; 'coolbeans delete ID --force' takes one from its worker");
-    }
     if (a->op == CB_OP_JOB_DELETE) {
-        struct ctl_policies all = {0};
-        bool ok = !depends_on_updates(s) || ctl_policies_read(q->leader, &all);
-        a->policies_version = all.version;
-        ctl_policies_fini(&all);
-        return ok;
+        a->depends_on_updates =
+            ctl_filter_needs_bodies(&s->filter) || s->condition == CB_CONDITION_RETRYING;
+        return s->state != CB_STATE_RESERVED ||
+               CB_FAIL(q->error, "cannot clear reserved jobs; 'coolbeans delete ID --force' takes "
+                                 "one from its worker");
     }
     return a->op == CB_OP_REDRIVE
                ? ctl_admin_check_release(q->leader, q->targets, a->op, "redriving jobs")
@@ -395,7 +387,7 @@ bool ctl_action_on_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job 
 {
     struct ctl_action a = {.op = op};
     if (can_change(op, &job->row)) {
-        add(&a, &job->row, job->tube, true, false);
+        add(&a, &job->row, job->tube, true);
     }
     bool ok =
         (a.count == 0 || prepare(&a, q, &(struct ctl_selection){0})) && ctl_action_apply(&a, q, 1);

@@ -27,7 +27,9 @@ struct ctl_action {
     uint64_t of_symfony, from_outside;
     uint64_t from;             /* where an unfinished listing continues; otherwise 0 */
     uint64_t below_id;         /* all jobs have a lower id */
-    uint64_t policies_version; /* from before the listing */
+    bool depends_on_updates;   /* an update can take a job out of the selection */
+    bool is_checked;           /* the policies were read, because a job has no revision */
+    uint64_t policies_version; /* of that time */
     struct cb_buf jobs, tubes;
 };
 

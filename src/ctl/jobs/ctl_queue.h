@@ -146,7 +146,8 @@ extern const struct ctl_access ctl_access_by_proxy, ctl_access_by_nodes;
 
 /* Appends why `op` does not apply to a job in that state. */
 void ctl_queue_explain(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *job);
-/* Adds what only the leader knows: holder, group, condition and cause. Needs `q->leader`. */
+/* Adds what only the leader knows: holder, group, condition, cause and revision.
+ * Needs `q->leader`. */
 CB_MUST_USE bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job);
 
 /* ---- changing ---- */

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import pty
 import subprocess
 
 from cbtest.testing import check
@@ -65,6 +66,18 @@ class Tool:
                 yield process
             finally:
                 process.kill()
+
+    @contextlib.contextmanager
+    def asking(self, question, *words):
+        """Runs a command until it prints the question. Yields the process, and a function that answers yes."""
+        keyboard, terminal = pty.openpty()
+        try:
+            with self.running(*words, stdin=terminal) as process:
+                check(any(question in line for line in process.stderr), f"the tool did not print {question!r}")
+                yield process, lambda: os.write(keyboard, b"y\n")
+        finally:
+            os.close(keyboard)
+            os.close(terminal)
 
     @contextlib.contextmanager
     def dashboard(self):

@@ -3,12 +3,11 @@
 
 import itertools
 import json
-import os
-import pty
 import signal
 import threading
 import time
 import urllib.error
+import urllib.parse
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
@@ -16,7 +15,7 @@ from cbtest import releases, testing
 from cbtest.cluster import DIRECT, Cluster
 from cbtest.jobs import fill
 from cbtest.slow_disks import make_slowable, slow
-from cbtest.testing import check, equal, until
+from cbtest.testing import equal, until
 
 MONTH = 30 * 86400
 RELEASE = "42e8bb6f"
@@ -35,27 +34,38 @@ def put_buried(client, count):
     return jobs
 
 
+def call(url, method, path):
+    """Returns None if the dashboard refuses."""
+    try:
+        with DIRECT.open(urllib.request.Request(url + path, method=method), timeout=30) as reply:
+            return json.load(reply)
+    except urllib.error.HTTPError:
+        return None
+
+
+def shown(url, job):
+    """Returns the arguments with which a job's page sends an action."""
+    page = call(url, "GET", f"job?id={job}")
+    return urllib.parse.urlencode({key: page[key] for key in ("id", "tube", "state", "kicks", "fingerprint")})
+
+
 def clear_deletes_only_what_it_counted(options):
     with Cluster(options, "clear", nodes=1) as c, c.client() as client:
         kicked, *_ = put_buried(client, 3)
         late = client.put(b"buried after the count")
-        keyboard, terminal = pty.openpty()
-        with c.tool.running("clear", "default", "--state", "buried", c.via_proxy, stdin=terminal) as clear:
-            check(any("This deletes 3 " in line for line in clear.stderr), "clear did not print the count")
+        with c.tool.asking("This deletes 3 ", "clear", "default", "--state", "buried", c.via_proxy) as (clear, agree):
             client.kick_job(kicked)
             c.tool("bury", late, c.via_proxy)
-            os.write(keyboard, b"y\n")
+            agree()
             equal(clear.stdout.read(), "deleted 2 jobs\n", "its output")
         equal([client.stats_job(job)["state"] for job in (kicked, late)], ["ready", "buried"], "the others")
 
 
 def cleared_after(c, change, *words):
     """Makes the change during the prompt, and returns the exit status and the output."""
-    keyboard, terminal = pty.openpty()
-    with c.tool.running("clear", "default", *words, stdin=terminal) as clear:
-        check(any("This deletes " in line for line in clear.stderr), "clear did not print the count")
+    with c.tool.asking("This deletes ", "clear", "default", *words) as (clear, agree):
         change()
-        os.write(keyboard, b"y\n")
+        agree()
         output = clear.stdout.read()
         return clear.wait(), output
 
@@ -107,30 +117,86 @@ def an_older_leader_deletes_no_job_that_a_put_can_update(options):
         def lead(name):
             c.tool("transfer-leader", name, c.via_nodes)
 
+        def set_policy(*keys):
+            c.tool("policy", "set", "default", *keys, c.via_nodes)
+
+        def update(value):
+            set_policy("unique=json:id", "on-duplicate=update")
+            equal(client.put(json.dumps({"id": 0, "v": value}).encode()), job, "the id of the updated job")
+
         lead("n1")
         client.put(b'{"id":0,"v":"bad"}')
-        equal(c.tool.json("clear", "default", *bad, "--yes"), {"deleted": 1}, "a tube without the policy")
-        c.tool("policy", "set", "default", "unique=json:id", c.via_nodes)
+        equal(c.tool.json("clear", "default", *bad, "--yes"), {"deleted": 1}, "a cluster without policies")
+        set_policy("unique=json:id")
         job = client.put(b'{"id":0,"v":"bad"}')
+        set_policy("unique=none")  # the job keeps its key
         c.tool("clear", "default", *bad, "--yes", code=1)
-
-        def toggle():
-            for value in "json:id", "none":
-                c.tool("policy", "set", "default", f"unique={value}", c.via_nodes)
-
-        toggle()
-        equal(cleared_after(c, toggle, *bad)[0], 1, "the exit status after a brief policy")
-        c.tool("policy", "set", "default", "unique=json:id", c.via_nodes)
-
-        def update():
-            lead("n1")
-            c.tool("policy", "set", "default", "on-duplicate=update", c.via_nodes)
-            equal(client.put(b'{"id":0,"v":"good"}'), job, "the id of the updated job")
-
+        for via in c.via_nodes, c.via_proxy:
+            equal(cleared_after(c, lambda: (update("bad"), set_policy("on-duplicate=none")), via)[0], 1,
+                  "the exit status after a brief policy")
+            equal(cleared_after(c, lambda: update("bad"), via)[0], 1, "the exit status after a new policy")
+            c.tool("clear", "default", "--yes", via, code=1)
+            set_policy("on-duplicate=none")
         lead("n2")
-        equal(cleared_after(c, update, *bad)[0], 1, "the exit status")
-        equal(client.peek(job)[1], b'{"id":0,"v":"good"}', "the body")
-        equal(c.tool.json("clear", "default", "--yes", c.via_nodes), {"deleted": 1}, "the whole tube")
+        equal(cleared_after(c, lambda: (lead("n1"), update("good")), *bad)[0], 1, "the exit status after a takeover")
+        equal(json.loads(client.peek(job)[1])["v"], "good", "the body")
+        with c.tool.using(c.via_nodes).dashboard() as url:
+            seen = shown(url, job)
+            update("better")
+            set_policy("on-duplicate=none")
+            equal(call(url, "POST", f"delete?{seen}"), None, "the dashboard's delete of an earlier body")
+        equal(c.tool.json("clear", "default", "--yes", c.via_nodes), {"deleted": 1}, "a tube without updates")
+
+
+def the_dashboard_deletes_only_the_body_that_it_showed(options):
+    """The second update is still unapplied when the dashboard checks the job."""
+    with make_slowable(Cluster(options, "shown", nodes=1, start=False)) as c, c.start_all().client() as client:
+        until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
+        c.tool("policy", "set", "default", "unique=json:id", "on-duplicate=update", c.via_nodes)
+        for via in c.via_nodes, c.via_proxy:
+            with c.tool.using(via).dashboard() as url:
+                job = client.put(b'{"id":0,"v":1}')
+                seen = shown(url, job)
+                client.put(b'{"id":0,"v":2}')
+                equal(call(url, "POST", f"delete?{seen}"), None, "a delete after an update")
+                seen = shown(url, job)
+                slow(c, "n1", added_s=1)
+                client.send(b'put 0 0 60 14\r\n{"id":0,"v":3}\r\n')
+                time.sleep(0.2)  # until the leader has the put
+                equal(call(url, "POST", f"delete?{seen}"), None, "a delete during an update")
+                client.reply(f"INSERTED {job}")
+                slow(c, "n1")
+                equal(client.peek(job)[1], b'{"id":0,"v":3}', "the body")
+                equal(call(url, "POST", f"delete?{shown(url, job)}"), {}, "a delete of the current body")
+                equal(states(client), [0, 0, 0], "the jobs left")
+
+
+def clears_of_keyed_jobs_run_together_and_stop_anywhere(options):
+    jobs, updated = 6000, range(0, 6000, 7)
+
+    def put(numbers, value):
+        for n in numbers:
+            body = json.dumps({"id": n, "v": value}).encode()
+            client.send(b"put 0 0 60 %d\r\n%s\r\n" % (len(body), body))
+        return {int(client.line().split()[1]) for _ in numbers}
+
+    with Cluster(options, "together", nodes=1) as c, c.client() as client:
+        until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
+        c.tool("policy", "set", "default", "unique=json:id", "on-duplicate=update", c.via_nodes)
+        for first in range(0, jobs, 500):
+            put(range(first, first + 500), "bad")
+        words = f"This deletes {jobs} ", "clear", "default", "--where", "v=bad"
+        with (c.tool.asking(*words, c.via_nodes) as killed, c.tool.asking(*words, c.via_nodes) as first,
+              c.tool.asking(*words, c.via_proxy) as second):
+            good = put(updated, "good")
+            killed[1]()
+            until("the first batch", 30, lambda: states(client)[0] < jobs)
+            killed[0].kill()
+            first[1]()
+            second[1]()
+            equal((first[0].wait(), second[0].wait()), (0, 0), "the exit statuses")
+        left = c.tool.json("jobs", "default", "--limit", 0, c.via_nodes)["jobs"]
+        equal({job["id"] for job in left}, good, "the jobs left")
 
 
 def clear_does_not_overtake_a_change_of_the_policies(options):
@@ -140,15 +206,13 @@ def clear_does_not_overtake_a_change_of_the_policies(options):
         for via in c.via_nodes, c.via_proxy:
             c.tool("policy", "set", "default", "unique=json:id", "on-duplicate=none", c.via_nodes)
             job, changes = client.put(b'{"id":0,"v":"bad"}'), len(c.lines("n1", "set-policies"))
-            keyboard, terminal = pty.openpty()
-            with c.tool.running("clear", "default", "--where", "v=bad", via, stdin=terminal) as clear:
-                check(any("This deletes " in line for line in clear.stderr), "clear did not print the count")
+            with c.tool.asking("This deletes ", "clear", "default", "--where", "v=bad", via) as (clear, agree):
                 slow(c, "n1", added_s=1.5)
                 with c.tool.running("policy", "set", "default", "on-duplicate=update", c.via_nodes) as change:
                     until("the change", 30, lambda count=changes: len(c.lines("n1", "set-policies")) > count)
                     client.send(b'put 0 0 60 19\r\n{"id":0,"v":"good"}\r\n')
                     time.sleep(0.2)  # until the leader has the put
-                    os.write(keyboard, b"y\n")
+                    agree()
                     client.reply(f"INSERTED {job}")
                     slow(c, "n1")
                     equal((change.wait(), clear.wait()), (0, 0), "the exit statuses")
@@ -212,19 +276,12 @@ def resend(options, command, key):
 
 
 def the_dashboard_counts_in_steps(options):
-    def call(method, path):
-        try:
-            with DIRECT.open(urllib.request.Request(url + path, method=method), timeout=30) as reply:
-                return json.load(reply)
-        except urllib.error.HTTPError:
-            return None
-
     def first_step(query):
         """A slow node makes the dashboard stop after the first page of jobs."""
         c.signal("n1", signal.SIGSTOP)
         resume = threading.Timer(0.4, c.signal, ("n1", signal.SIGCONT))
         resume.start()
-        counted = call("GET", query)
+        counted = call(url, "GET", query)
         resume.join()
         return counted["has_more"] and counted
 
@@ -237,12 +294,12 @@ def the_dashboard_counts_in_steps(options):
             query = f"{name}?tube=mail&partial=1"
             counted = until("an unfinished count", 30, lambda query=query: first_step(query))
             number = counted["list"]
-            equal(call("POST", f"{action}?list={number}"), None, f"a {action} before the count's end")
-            equal(call("GET", f"{name}?tube=default&partial=1&list={number}"), None, "a step for another tube")
+            equal(call(url, "POST", f"{action}?list={number}"), None, f"a {action} before the count's end")
+            equal(call(url, "GET", f"{name}?tube=default&partial=1&list={number}"), None, "a step for another tube")
             late = client.put(b"after the count began")
             while counted["has_more"]:
-                counted = call("GET", f"{query}&list={number}")
-            while (batch := call("POST", f"{action}?list={number}"))["has_more"]:
+                counted = call(url, "GET", f"{query}&list={number}")
+            while (batch := call(url, "POST", f"{action}?list={number}"))["has_more"]:
                 pass
             equal((counted["count"], batch["done"]), (jobs, jobs), f"the jobs of the {action}")
             client.delete(late)
@@ -285,5 +342,7 @@ if __name__ == "__main__":
     testing.main([clear_deletes_only_what_it_counted, clear_keeps_a_job_that_got_another_body,
                   clear_does_not_overtake_a_change_of_the_policies, clear_keeps_a_job_that_is_updated_meanwhile,
                   an_older_leader_deletes_no_job_that_a_put_can_update,
+                  the_dashboard_deletes_only_the_body_that_it_showed,
+                  clears_of_keyed_jobs_run_together_and_stop_anywhere,
                   a_resent_batch_is_counted, the_dashboard_counts_in_steps,
                   two_kicks_leave_delayed_jobs, bury_never_reserves, beanstalkd_has_no_conditional_commands])

@@ -3,8 +3,6 @@
 another namespace. The lists come from the product, so a new entry fails here until its behavior is stated."""
 
 import contextlib
-import os
-import pty
 import re
 import urllib.error
 import urllib.request
@@ -338,11 +336,9 @@ def clear_keeps_a_job_that_became_a_dead_letter_meanwhile(options):
         worker.use("shop/mail")
         for words in (), ("--state", "ready"):
             job, _ = worker.put(b"fails"), worker.put(b"waits")
-            keyboard, terminal = pty.openpty()
-            with shop.running("clear", "mail", *words, stdin=terminal) as clear:
-                check(any("This deletes 2 " in line for line in clear.stderr), "clear did not print the count")
+            with shop.asking("This deletes 2 ", "clear", "mail", *words) as (clear, agree):
                 worker.release(worker.reserve_job(job)[0])
-                os.write(keyboard, b"y\n")
+                agree()
                 equal(clear.stdout.read(), "deleted 1 job\n", "its output")
             equal(worker.stats_job(job)["tube"], OUTSIDE, "the tube of the dead letter")
 

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/base/cb_extras.h"
 #include "common/base/cb_tube_name.h"
 #include "common/sys/cb_clock.h"
 #include "common/sys/cb_log.h"
@@ -96,10 +97,10 @@ static json_t *get_namespaces(struct ctl_queue *q, const struct dashboard_args *
 /* ---- changing ---- */
 
 /* Reads the job, and fails unless it is as the page showed it. A redrive counts as a kick. Callers
- * written for earlier releases send only the id. */
+ * written for earlier releases send no fingerprint, or only the id. */
 static bool read_unchanged(struct ctl_queue *q, const struct dashboard_args *a, struct ctl_job *job)
 {
-    if (!q->access->read(q, a->id, false, job)) {
+    if (!q->access->read(q, a->id, a->fingerprint != 0, job)) {
         return false;
     }
     if (a->state != 0 && (job->row.state != a->state || job->row.kicks != a->kicks ||
@@ -108,7 +109,13 @@ static bool read_unchanged(struct ctl_queue *q, const struct dashboard_args *a, 
             q->error, "job %" PRIu64 " has changed meanwhile and is now %s in %s; nothing was done",
             a->id, ctl_text_state(job->row.state), job->tube);
     }
-    return true;
+    if (a->fingerprint == 0) {
+        job->row.revision = CB_REVISION_FINAL;
+        return true;
+    }
+    return ctl_queue_holder(q, job) &&
+           (a->fingerprint == dashboard_job_fingerprint(&job->row) ||
+            CB_FAIL(q->error, "job %" PRIu64 " has changed meanwhile; nothing was done", a->id));
 }
 
 static json_t *post_delete(struct ctl_queue *q, const struct dashboard_args *a)
@@ -220,6 +227,7 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
            ctl_text_read_number(arg(r, "from", "0"), "a number", &a->from, error) &&
            ctl_text_read_number(arg(r, "below_id", "0"), "a job's id", &a->below_id, error) &&
            ctl_text_read_number(arg(r, "kicks", "0"), "a number", &a->kicks, error) &&
+           ctl_text_read_number(arg(r, "fingerprint", "0"), "a number", &a->fingerprint, error) &&
            ctl_text_read_number(arg(r, "kind", "0"), "a number", &a->kind, error) &&
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
 }

@@ -27,7 +27,7 @@ struct dashboard_args {
     const char *tube, *filter;
     const char *grep, *group, *schedule;
     uint32_t state, condition, order, sort, seconds;
-    uint64_t id, from, list, below_id, kicks;
+    uint64_t id, from, list, below_id, kicks, fingerprint;
     uint64_t kind; /* of failed jobs, as dashboard_get_failures gives it; 0: any */
 };
 

@@ -277,12 +277,20 @@ static json_t *with_body(json_t *job, struct cb_span body, uint64_t size)
     return job;
 }
 
+/* An older leader has no revisions, so the body counts too. JavaScript's numbers have 53 bits. */
+uint64_t dashboard_job_fingerprint(const struct wire_job_row *job)
+{
+    return (cb_hash_seeded(job->body.ptr, job->body.len, job->revision) >> 12) + 1;
+}
+
 static json_t *existing_json(struct ctl_job *job, const struct wire_record *r)
 {
+    uint64_t fingerprint = dashboard_job_fingerprint(&job->row);
     job->row.body.len = cb_min(job->row.size, BODY_BYTES);
     json_t *answer =
         with_body(ctl_json_job_start(&job->row, BODY_BYTES), job->row.body, job->row.size);
     ctl_json_set(answer, "tube", json_string(job->tube));
+    ctl_json_set(answer, "fingerprint", json_integer((json_int_t)fingerprint));
     if (job->row.group.len > 0) {
         ctl_json_set(answer, "group_status", ctl_group_json(&job->group));
     }

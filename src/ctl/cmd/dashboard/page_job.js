@@ -9,7 +9,7 @@ import { CAUSES, OUTSIDE_ADVICE, SYMFONY_ADVICE, count, endOf, indentJson, numbe
 const REFRESH_MS = 2000;
 
 // An action applies only while these are as the user saw them. A redrive counts as a kick.
-const versionOf = ({ id, tube, state, kicks }) => ({ id, tube, state, kicks });
+const versionOf = ({ id, tube, state, kicks, fingerprint }) => ({ id, tube, state, kicks, fingerprint });
 
 function factsOfWaiting(job) {
   const failure = job.failure ?? { attempts: job.attempts, cause: job.last_failure, origin: job.origin };
