@@ -70,13 +70,20 @@ has_something(struct proposer *p, struct proposer_stream *st, const struct jsm_s
  * been ordered. */
 static bool is_late(const struct proposer *p, const struct wire_result *grant)
 {
+    struct jsm_job_view job;
     if (grant->stats.left_ns > grant->stats.ttr * CB_NS_PER_S / 2) {
         return false;
     }
-    struct jsm_job_view job;
-    return !jsm_read_job(p->machine, grant->id, &job) ||
-           (job.extras.group.len > 0 &&
-            cb_policy_is_ordered(cb_policies_match(jsm_read_policies(p->machine), job.tube)));
+    if (!jsm_read_job(p->machine, grant->id, &job)) {
+        return true;
+    }
+    /* A late job may be withheld. So that it still runs behind a disk that stays slow, that can
+     * cost it only its first timeout, and never its last attempt. */
+    const struct cb_policy *policy = cb_policies_match(jsm_read_policies(p->machine), job.tube);
+    const struct cb_policy_value *max_attempts = cb_policy_get(policy, CB_POLICY_MAX_ATTEMPTS);
+    uint32_t n_open = grant->stats.id != 0; /* this reservation, unless it has ended */
+    return cb_policy_is_ordered(policy) && job.extras.group.len > 0 && job.timeouts + n_open <= 1 &&
+           (max_attempts == NULL || job.attempts + n_open < max_attempts->n);
 }
 
 static void

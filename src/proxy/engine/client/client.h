@@ -86,7 +86,7 @@ struct client_reserves {
         *open;           /* the one that is a request or a read; nothing passes it but overtakers */
     uint64_t until_ns;   /* when the last one times out; 0: never */
     uint64_t again_from; /* the first RESERVE_AGAIN after the last gap */
-    bool was_late;       /* no job has reached the client in time since a late one */
+    uint64_t last_again; /* the latest RESERVE_AGAIN */
     bool may_overtake;   /* it may hold a job of a tube with `concurrency` */
     bool is_deadline_soon; /* that was the reply to the last one */
     bool polls;            /* the open one was deferred, and does not wait for that reason */

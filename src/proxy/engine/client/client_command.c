@@ -248,12 +248,12 @@ static struct client_slot *find_request(const struct engine_client *c, uint64_t 
 }
 
 /* A client's jobs keep their order, so once one of them is confirmed again, the later ones are. A
- * late job is confirmed only once, because a leader that stays slow would withhold every job. */
+ * late confirmation is not repeated, because the leader may stay that slow. */
 static bool is_stale(const struct engine_client *c, const struct wire_result *r)
 {
     const struct session *s = c->engine->session;
-    bool is_late =
-        r->is_late && !c->reserves.was_late && session_may_request(s, CB_OP_RESERVE_AGAIN);
+    bool is_late = r->is_late && r->request > c->reserves.last_again &&
+                   session_may_request(s, CB_OP_RESERVE_AGAIN);
     return r->outcome == WIRE_RESERVED &&
            (r->request < c->reserves.again_from || is_late || session_is_stale(s, r));
 }
@@ -265,6 +265,7 @@ static uint64_t reserve_again(struct engine_client *c, const struct wire_result 
     uint64_t request = command_request(c, &again, NULL);
     c->reserves.again_from =
         r->request >= c->reserves.again_from ? request : c->reserves.again_from;
+    c->reserves.last_again = request;
     return request;
 }
 
@@ -273,18 +274,14 @@ void command_take_result(struct engine_client *c, const struct wire_result *r)
 {
     struct client_slot *s = find_request(c, r->request);
     c->ahead.last_size = r->outcome == WIRE_RESERVED ? (uint32_t)r->body.len : c->ahead.last_size;
-    bool must_confirm = is_stale(c, r);
-    if (r->outcome == WIRE_RESERVED) {
-        c->reserves.was_late = r->is_late || (c->reserves.was_late && must_confirm);
-    }
-    if (s == NULL && c->ahead.left > 0 && must_confirm) {
+    if (s == NULL && c->ahead.left > 0 && is_stale(c, r)) {
         c->ahead.next = r->request + 1;
         (void)reserve_again(c, r);
     } else if (s == NULL) {
         ahead_take_result(c, r);
     } else if (client_is_reserve(s->op) && r->outcome == WIRE_NO_JOB) {
         overtake_repeat(c, s);
-    } else if (client_is_reserve(s->op) && must_confirm) {
+    } else if (client_is_reserve(s->op) && is_stale(c, r)) {
         s->reply.request = reserve_again(c, r);
     } else {
         reply_result(c, s, r);

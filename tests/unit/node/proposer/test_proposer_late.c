@@ -8,16 +8,27 @@
 #include "unit/node/proposer/desk.h"
 
 #define TTR_S 4
+#define TTR_MS (TTR_S * UINT64_C(1000))
+#define GROUPED "{\"k\":1}"
 
 static struct desk d;
 static struct desk_stream proxy;
+static uint64_t n_requests;
 
-static void start(bool is_ordered)
+static void send(struct cb_command command)
+{
+    struct wire_request r = {.number = ++n_requests, .command = command};
+    r.command.conn = 1;
+    desk_send(&d, &proxy, &(struct wire_to_node){.requests = &r, .n_requests = 1});
+}
+
+static void start(bool is_ordered, uint32_t max_attempts)
 {
     const struct cb_policy policy = {
         .pattern = cb_span_str("*"),
         .values = {[CB_POLICY_GROUP] = {.is_set = true, .n = 1, .text = cb_span_str("k")},
-                   [CB_POLICY_ORDERED] = {.is_set = true, .n = is_ordered}}};
+                   [CB_POLICY_ORDERED] = {.is_set = true, .n = is_ordered},
+                   [CB_POLICY_MAX_ATTEMPTS] = {.is_set = true, .n = max_attempts}}};
     struct cb_buf set = CB_BUF_NULL;
     cb_policy_encode(&set, &policy);
     const struct jsm_item items[] = {
@@ -29,49 +40,80 @@ static void start(bool is_ordered)
     cb_buf_fini(&set);
     desk_serve(&d, 3);
     desk_join(&d, &proxy, "p1");
+    n_requests = 0;
+    send((struct cb_command){.op = CB_OP_CONN_OPEN});
 }
 
-static bool is_late(bool is_ordered, const char *body, uint64_t commit_ms)
+static void stop(void)
 {
-    struct wire_request requests[] = {
-        {1, {.op = CB_OP_CONN_OPEN, .conn = 1}},
-        {2, {.op = CB_OP_PUT, .conn = 1, .ttr = TTR_S, .body = cb_span_str(body)}},
-        {3, {.op = CB_OP_RESERVE, .conn = 1}}};
-    start(is_ordered);
-    desk_send(&d, &proxy, &(struct wire_to_node){.requests = requests, .n_requests = 3});
-    desk_advance(&d, commit_ms * CB_NS_PER_MS);
-    desk_apply(&d);
-    const struct wire_to_proxy *m = desk_last(&proxy);
-    assert_int_equal(m->n_results, 2);
-    assert_false(m->results[0].is_late);
-    assert_int_equal(m->results[1].outcome, WIRE_RESERVED);
-    bool result = m->results[1].is_late;
     desk_close(&d, &proxy);
     desk_fini(&d);
-    return result;
+}
+
+static void put(const char *body)
+{
+    send((struct cb_command){.op = CB_OP_PUT, .ttr = TTR_S, .body = cb_span_str(body)});
+    desk_apply_all(&d);
+}
+
+/* Reserves a job. A stream that is busy gets the grant only after the TTR's expiry is applied. */
+static bool is_late(uint64_t commit_ms, bool is_busy)
+{
+    proxy.is_busy = is_busy;
+    send((struct cb_command){.op = CB_OP_RESERVE});
+    desk_advance(&d, commit_ms * CB_NS_PER_MS);
+    desk_apply_all(&d);
+    proxy.is_busy = false;
+    proposer_stream_writable(d.p, proxy.st);
+    const struct wire_to_proxy *m = desk_last(&proxy);
+    assert_int_equal(m->n_results, 1);
+    assert_int_equal(m->results[0].outcome, WIRE_RESERVED);
+    assert_int_equal(m->results[0].stats.id == 0, is_busy);
+    return m->results[0].is_late;
 }
 
 static void an_ordered_job_is_late_after_half_of_its_ttr(void **state)
 {
     (void)state;
-    assert_false(is_late(true, "{\"k\":1}", TTR_S * 490));
-    assert_true(is_late(true, "{\"k\":1}", TTR_S * 510));
-    assert_true(is_late(true, "{\"k\":1}", TTR_S * 2000));
+    for (uint64_t ms = TTR_MS / 2 - 50; ms < 2 * TTR_MS; ms += 100) {
+        start(true, 0);
+        put(GROUPED);
+        assert_int_equal(is_late(ms, false), ms > TTR_MS / 2);
+        stop();
+    }
 }
 
-/* It would lose an attempt without a run, and has no order to protect. */
-static void another_job_is_never_late(void **state)
+static void a_job_without_an_order_is_never_late(void **state)
 {
     (void)state;
-    assert_false(is_late(false, "{\"k\":1}", TTR_S * 2000));
-    assert_false(is_late(true, "{}", TTR_S * 2000));
+    for (unsigned is_ordered = 0; is_ordered <= 1; is_ordered++) {
+        start(is_ordered, 0);
+        put(is_ordered ? "{}" : GROUPED);
+        assert_false(is_late(2 * TTR_MS, false));
+        stop();
+    }
+}
+
+static void a_job_is_late_only_once_and_not_on_its_last_attempt(void **state)
+{
+    (void)state;
+    for (unsigned is_busy = 0; is_busy <= 1; is_busy++) {
+        for (uint32_t max_attempts = 0; max_attempts <= 3; max_attempts++) {
+            start(true, max_attempts);
+            put(GROUPED);
+            assert_int_equal(is_late(2 * TTR_MS, is_busy), max_attempts != 1);
+            assert_true(max_attempts == 1 || !is_late(2 * TTR_MS, is_busy));
+            stop();
+        }
+    }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_ordered_job_is_late_after_half_of_its_ttr),
-        cmocka_unit_test(another_job_is_never_late),
+        cmocka_unit_test(a_job_without_an_order_is_never_late),
+        cmocka_unit_test(a_job_is_late_only_once_and_not_on_its_last_attempt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -177,7 +177,7 @@ static void grant_late(struct rig *r, uint64_t request)
     rig_deliver(r, r->last_seq, request);
 }
 
-static void a_late_job_is_confirmed_once_until_one_is_in_time(void **state)
+static void each_late_job_is_confirmed_once(void **state)
 {
     struct rig *r = *state;
     rig_write(r, 0, "reserve\r\n");
@@ -188,15 +188,10 @@ static void a_late_job_is_confirmed_once_until_one_is_in_time(void **state)
     reply(r, 3, WIRE_NO_JOB);
     rig_sends(r, "#4 c1 RESERVE", "AGAIN");
     grant_late(r, 4);
-    rig_got(r, 0, JOB);
-    rig_write(r, 0, "reserve\r\n");
-    rig_sends(r, "#5 c1 RESERVE", "AGAIN");
-    reply(r, 5, WIRE_RESERVED);
-    rig_got(r, 0, JOB);
-    rig_write(r, 0, "reserve\r\n");
-    rig_sends(r, "#6 c1 RESERVE", "AGAIN");
-    grant_late(r, 6);
     rig_got(r, 0, "");
+    rig_sends(r, "#5 c1 RESERVE_AGAIN id=77 below=4", "CLOSE");
+    grant_late(r, 5);
+    rig_got(r, 0, JOB);
 }
 
 static void after_a_stall_a_job_is_delivered_once_it_is_confirmed(void **state)
@@ -318,7 +313,7 @@ int main(void)
         TEST(a_put_is_judged_again_when_it_is_resent),
         TEST(a_late_put_whose_reply_arrived_before_a_reset_is_reported),
         TEST(a_slow_leader_withholds_nothing),
-        TEST(a_late_job_is_confirmed_once_until_one_is_in_time),
+        TEST(each_late_job_is_confirmed_once),
         TEST(after_a_stall_a_job_is_delivered_once_it_is_confirmed),
         TEST(a_reserve_whose_job_is_gone_waits_for_the_rest_of_its_time),
         TEST(it_gets_a_reply_also_after_a_half_close),
