@@ -143,18 +143,25 @@ static bool check_revisions(struct ctl_action *a, struct ctl_queue *q, size_t n)
         return n == 0;
     }
     /* A change can hide an update that has happened since the first check. */
-    bool is_safe = all.version == 0 || (!a->depends_on_updates &&
-                                        (!a->is_checked || all.version == a->policies_version));
+    bool has_changed = a->is_checked && all.version != a->policies_version;
+    const char *why = has_changed ? "the policies have changed meanwhile"
+                      : all.version != 0 && a->depends_on_updates
+                          ? "jobs are selected by body or as retrying, and a policy was once set"
+                          : NULL;
     a->policies_version = a->is_checked ? a->policies_version : all.version;
     a->is_checked = true;
-    for (const struct entry *e = first_entry(a); is_safe && e < first_entry(a) + n; e++) {
-        is_safe = e->revision != CB_REVISION_UNKNOWN ||
-                  !ctl_policies_have(&all, cb_span_str(tube_of(a, e)), CB_POLICY_ON_DUPLICATE);
+    for (const struct entry *e = first_entry(a); why == NULL && e < first_entry(a) + n; e++) {
+        if (e->revision == CB_REVISION_UNKNOWN && e->state != CB_STATE_BURIED &&
+            ctl_policies_have(&all, cb_span_str(tube_of(a, e)), CB_POLICY_UNIQUE)) {
+            why = "the tube has the policy key unique, and not only buried jobs are selected";
+        }
     }
     ctl_policies_fini(&all);
-    return is_safe ||
-           CB_FAIL(q->error, "a policy could let a put update a job just before it is deleted; "
-                             "upgrade all members to 0.6.0 or later, or run 'coolbeans delete ID'");
+    return why == NULL ||
+           CB_FAIL(q->error,
+                   "%s, so this cluster could delete the work of a new put; upgrade all "
+                   "members to 0.6.0 or later",
+                   why);
 }
 
 static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_selection *s)

@@ -132,18 +132,21 @@ def an_older_leader_deletes_no_job_that_a_put_can_update(options):
         set_policy("unique=none")  # the job keeps its key
         c.tool("clear", "default", *bad, "--yes", code=1)
         for via in c.via_nodes, c.via_proxy:
-            equal(cleared_after(c, lambda: (update("bad"), set_policy("on-duplicate=none")), via)[0], 1,
+            equal(cleared_after(c, lambda: (update("bad"), set_policy("unique=none")), via)[0], 1,
                   "the exit status after a brief policy")
             equal(cleared_after(c, lambda: update("bad"), via)[0], 1, "the exit status after a new policy")
-            c.tool("clear", "default", "--yes", via, code=1)
             set_policy("on-duplicate=none")
+            c.tool("clear", "default", "--yes", via, code=1)
+            put_buried(client, 1)
+            equal(c.tool.json("clear", "default", "--state", "buried", "--yes", via), {"deleted": 1}, "buried jobs")
+            set_policy("unique=none")
         lead("n2")
         equal(cleared_after(c, lambda: (lead("n1"), update("good")), *bad)[0], 1, "the exit status after a takeover")
         equal(json.loads(client.peek(job)[1])["v"], "good", "the body")
         with c.tool.using(c.via_nodes).dashboard() as url:
             seen = shown(url, job)
             update("better")
-            set_policy("on-duplicate=none")
+            set_policy("unique=none")
             equal(call(url, "POST", f"delete?{seen}"), None, "the dashboard's delete of an earlier body")
         equal(c.tool.json("clear", "default", "--yes", c.via_nodes), {"deleted": 1}, "a tube without updates")
 

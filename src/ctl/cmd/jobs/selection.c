@@ -158,8 +158,8 @@ static void print_result(struct cli *cli, const struct ctl_action *a)
                 a->from_outside, ctl_text_plural(a->from_outside));
     }
     if (a->done < a->count) {
-        fprintf(stderr, "The other %" PRIu64 " were reserved, deleted or changed meanwhile.\n",
-                a->count - a->done);
+        fprintf(stderr, "Skipped %" PRIu64 " job%s: reserved, deleted or changed meanwhile.\n",
+                a->count - a->done, ctl_text_plural(a->count - a->done));
     }
 }
 
