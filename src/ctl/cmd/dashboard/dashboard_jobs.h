@@ -14,7 +14,7 @@ json_t *dashboard_get_unfinished(struct ctl_queue *q, const struct dashboard_arg
 json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args *a);
 /* Returns a job with its timeline, also after it has finished. */
 json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a);
-/* Returns a number other than 0 that changes when a put changes the job. It needs the whole body. */
+/* Returns a number above 0 that changes when a put changes the job. It needs the whole body. */
 uint64_t dashboard_job_fingerprint(const struct wire_job_row *job);
 /* Lists failed jobs briefly, for the page to count. Each has two kinds: the jobs of one kind are in
  * the same tube, and have the same type and a similar error, or the same group. */
