@@ -241,15 +241,16 @@ void model_match(struct model *m)
             t->unmatched = false;
             continue;
         }
-        m->steps -= m->steps < MODEL_MATCH_STEPS ? m->steps : MODEL_MATCH_STEPS;
         struct model_job *j = model_best_job(m, c);
         if (model_is_overdue(m, j)) {
             model_charge_watches(m, c, 1);
             model_expire(m, j->id);
-            continue;
+        } else {
+            model_stop_waiting(m, c);
+            model_reserve_job(m, c, j, c->wait_request);
         }
-        model_stop_waiting(m, c);
-        model_reserve_job(m, c, j, c->wait_request);
+        /* Only now, because a dead letter goes to a waiter at once while a step is left. */
+        m->steps -= m->steps < MODEL_MATCH_STEPS ? m->steps : MODEL_MATCH_STEPS;
     }
 }
 
