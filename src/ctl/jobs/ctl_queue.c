@@ -48,7 +48,7 @@ struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup)
                : NULL;
 }
 
-bool ctl_queue_try_leader(const struct ctl_queue *q,
+bool ctl_queue_try_leader(struct ctl_queue *q,
                           void (*ask)(struct ctl_queue *nodes, void *data),
                           void *data)
 {
@@ -56,6 +56,11 @@ bool ctl_queue_try_leader(const struct ctl_queue *q,
     struct ctl_queue nodes = {.cluster = q->cluster, .error = &ignored};
     struct ctl_targets targets = {0};
     struct ctl_status status;
+    if (q->leader != NULL) {
+        ask(q, data);
+        cb_buf_clear(q->error);
+        return true;
+    }
     if (q->targets->n == 0) {
         return false;
     }

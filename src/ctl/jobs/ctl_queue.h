@@ -45,10 +45,10 @@ struct ctl_queue {
  * lists come from that file instead. Returns NULL on failure. */
 struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup);
 
-/* For a command that needs only a proxy, but can say more with the leader's help. Calls `ask` with
- * a queue of its own if a leader replies at once. Its errors are discarded. Returns whether one
- * has replied. */
-bool ctl_queue_try_leader(const struct ctl_queue *q,
+/* For a command that needs only a proxy, but can say more with the leader's help. Calls `ask` if
+ * the queue already uses the nodes, or if a leader replies at once. Its errors are discarded.
+ * Returns whether it was called. */
+bool ctl_queue_try_leader(struct ctl_queue *q,
                           void (*ask)(struct ctl_queue *nodes, void *data),
                           void *data);
 

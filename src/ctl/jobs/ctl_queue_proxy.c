@@ -241,7 +241,6 @@ static void look_up(struct ctl_queue *q, void *data)
     struct lookup *l = data;
     struct ctl_tubes found = {0};
     l->is_found = ctl_queue_tubes(q, l->tube, &found) && found.n > 0;
-    cb_buf_clear(q->error);
     ctl_tubes_fini(&found);
 }
 
@@ -249,11 +248,7 @@ static void look_up(struct ctl_queue *q, void *data)
 static bool is_listed(struct ctl_queue *q, const char *tube)
 {
     struct lookup l = {.tube = tube};
-    if (q->leader != NULL) {
-        look_up(q, &l);
-    } else {
-        ctl_queue_try_leader(q, look_up, &l);
-    }
+    ctl_queue_try_leader(q, look_up, &l);
     return l.is_found;
 }
 

@@ -76,7 +76,8 @@ def a_job_is_explained(options):
 
         listed = c.tool.json("jobs", "--failed", "--grep", "at line 7", c.via_nodes)["jobs"]
         equal([job["error"] for job in listed], [HOSTILE.decode(errors="replace")], "the failed job's error")
-        for words in ["show", failed, c.via_proxy], ["jobs", "--failed", c.via_nodes]:
+        until("a leader that replies at once", 60, lambda: c.tool.json("show", failed, c.via_proxy).get("error"))
+        for words in ["show", failed, c.via_nodes], ["jobs", "--failed", c.via_nodes]:
             text = c.tool.text(*words)
             check("Mail: \\x1b[2Jcafé \\xff" in text and "\x1b" not in text, f"the error in {text!r}")
         c.tool("redrive", "dead", "--grep", "at line 7", c.via_nodes)

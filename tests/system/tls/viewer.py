@@ -6,6 +6,7 @@ import grpc
 from cbtest import dashboard, releases, rpc, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
+from cbtest.tool import Tool
 
 READS = {"Cluster/Status", "Jobs/ListTubes", "Jobs/ListJobs", "Jobs/Tail", "Jobs/ListPolicies", "Jobs/ListSchedules",
          "Jobs/ListWorkers", "Jobs/ListHistory", "Jobs/ListNamespaces"}
@@ -37,6 +38,8 @@ def reads_and_changes_nothing(options):
         equal(viewer.json("jobs", "default")["jobs"][0]["id"], job, "the listed job")
         for words in ["status"], ["member", "list"], ["show", job], ["policy", "export"]:
             viewer(*words)
+        notes = [tool("show", job, c.via_proxy).stderr.count("Note:") for tool in (viewer, Tool(options))]
+        equal(notes, [0, 1], "notes about missing details, with a certificate and without")
         check("n1" in viewer("doctor", code=(0, 1)).stdout, "doctor does not reach the node")
         for words in ["delete", job], ["clear", "default", "--yes"], ["policy", "unset", "a"], ["backup", "b"]:
             viewer.refuses("viewer", *words)

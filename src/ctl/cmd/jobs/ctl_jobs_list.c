@@ -548,6 +548,10 @@ static enum cli_exit run_show(struct cli *cli)
         return finished_show(cli, q, id, o->raw) ? CLI_DONE : CLI_FAILED;
     }
     bool reaches_nodes = !o->raw && ctl_queue_try_leader(q, find_holder, &job);
+    if (!o->raw && !reaches_nodes && q->targets->n > 0) {
+        fputs("Note: cannot reach the leader, which knows the group, holder and error texts.\n",
+              stderr);
+    }
     if (o->raw) {
         cb_buf_append(&cli->out, job.row.body.ptr, job.row.body.len);
     } else if (cli->json) {
