@@ -138,7 +138,7 @@ def clocks_that_differ(options):
 def what_became_of_a_request(options):
     nodes = cluster()
     nodes[2].trouble = "it is behind"  # the removal of a healthy member would wait for its time slot
-    remove = ("remove", "n3", "--force", "--patience", "1s")
+    remove = ("remove", "n3", "--force", "--patience", "3s")  # on a busy machine, the first round can get no reply
     nodes[0].change = lambda: (REFUSED, "no")
     check("no" in tool(options, nodes, *remove, code=1), "what was refused has failed")
 

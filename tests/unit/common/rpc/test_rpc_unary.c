@@ -184,7 +184,10 @@ static void deadline(void **state)
     struct fixture *f = *state;
     struct outcome o = {0};
     struct cb_buf b = CB_BUF_NULL;
-    (void)rpc_client_call(f->client, "/t/Hold", &b, 200 * CB_NS_PER_MS, outcome_done, &o);
+    /* Connects first: on a busy machine, the handshake could use up the deadline. */
+    call_and_wait(f, "/t/Nothing", "x", &o);
+    outcome_fini(&o);
+    (void)rpc_client_call(f->client, "/t/Hold", &b, CB_NS_PER_S, outcome_done, &o);
     WAIT_FOR(f, o.count == 1);
     assert_int_equal(o.code, RPC_DEADLINE_EXCEEDED);
     /* The handle outlives the client's interest. */
