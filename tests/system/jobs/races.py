@@ -34,6 +34,10 @@ def put_buried(client, count):
     return jobs
 
 
+def set_policy(c, *keys):
+    c.tool("policy", "set", "default", *keys, c.via_nodes)
+
+
 def call(url, method, path):
     """Returns None if the dashboard refuses."""
     try:
@@ -84,16 +88,13 @@ def clear_keeps_a_job_that_got_another_body(options):
         equal(client.peek(updated)[1], b'{"id":0,"v":"good"}', "the body")
         client.delete(updated)
 
-    def set_policy(*keys):
-        c.tool("policy", "set", "default", *keys, c.via_nodes)
-
     with Cluster(options, "update", nodes=1) as c, c.client() as client:
         until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
         for via in c.via_nodes, c.via_proxy:
             bad = "--where", "v=bad", via
-            set_policy("unique=json:id", "on-duplicate=none")
+            set_policy(c, "unique=json:id", "on-duplicate=none")
             updated = client.put(b'{"id":0,"v":"bad"}')
-            is_kept(lambda: set_policy("on-duplicate=update"), *bad)
+            is_kept(lambda: set_policy(c, "on-duplicate=update"), *bad)
             client.bury(client.reserve_job(updated := client.put(b'{"id":0,"v":"bad"}'))[0])
             is_kept(lambda: client.kick_job(updated), *bad)
             client.bury(client.reserve_job(updated := client.put(b'{"id":0,"v":"bad"}'))[0])
@@ -117,36 +118,33 @@ def an_older_leader_deletes_no_job_that_a_put_can_update(options):
         def lead(name):
             c.tool("transfer-leader", name, c.via_nodes)
 
-        def set_policy(*keys):
-            c.tool("policy", "set", "default", *keys, c.via_nodes)
-
         def update(value):
-            set_policy("unique=json:id", "on-duplicate=update")
+            set_policy(c, "unique=json:id", "on-duplicate=update")
             equal(client.put(json.dumps({"id": 0, "v": value}).encode()), job, "the id of the updated job")
 
         lead("n1")
         client.put(b'{"id":0,"v":"bad"}')
         equal(c.tool.json("clear", "default", *bad, "--yes"), {"deleted": 1}, "a cluster without policies")
-        set_policy("unique=json:id")
+        set_policy(c, "unique=json:id")
         job = client.put(b'{"id":0,"v":"bad"}')
-        set_policy("unique=none")  # the job keeps its key
+        set_policy(c, "unique=none")  # the job keeps its key
         c.tool("clear", "default", *bad, "--yes", code=1)
         for via in c.via_nodes, c.via_proxy:
-            equal(cleared_after(c, lambda: (update("bad"), set_policy("unique=none")), via)[0], 1,
+            equal(cleared_after(c, lambda: (update("bad"), set_policy(c, "unique=none")), via)[0], 1,
                   "the exit status after a brief policy")
             equal(cleared_after(c, lambda: update("bad"), via)[0], 1, "the exit status after a new policy")
-            set_policy("on-duplicate=none")
+            set_policy(c, "on-duplicate=none")
             c.tool("clear", "default", "--yes", via, code=1)
             put_buried(client, 1)
             equal(c.tool.json("clear", "default", "--state", "buried", "--yes", via), {"deleted": 1}, "buried jobs")
-            set_policy("unique=none")
+            set_policy(c, "unique=none")
         lead("n2")
         equal(cleared_after(c, lambda: (lead("n1"), update("good")), *bad)[0], 1, "the exit status after a takeover")
         equal(json.loads(client.peek(job)[1])["v"], "good", "the body")
         with c.tool.using(c.via_nodes).dashboard() as url:
             seen = shown(url, job)
             update("better")
-            set_policy("unique=none")
+            set_policy(c, "unique=none")
             equal(call(url, "POST", f"delete?{seen}"), None, "the dashboard's delete of an earlier body")
         equal(c.tool.json("clear", "default", "--yes", c.via_nodes), {"deleted": 1}, "a tube without updates")
 

@@ -359,6 +359,36 @@ void desk_request(struct desk *d, struct desk_stream *s, uint64_t number, const 
     desk_send(d, s, &m);
 }
 
+void desk_command(struct desk *d, struct desk_stream *s, struct cb_command command)
+{
+    struct wire_request r = {.number = ++s->n_commands, .command = command};
+    r.command.conn = 1;
+    desk_send(d, s, &(struct wire_to_node){.requests = &r, .n_requests = 1});
+}
+
+void desk_start(struct desk *d, struct desk_stream *s, const struct cb_policy *policy)
+{
+    struct cb_buf set = CB_BUF_NULL;
+    cb_policy_encode(&set, policy);
+    const struct jsm_item items[] = {
+        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_ORDER, .name = cb_span_str("test")},
+        {.kind = JSM_ITEM_OPERATION,
+         .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}}};
+    desk_init(d);
+    jsm_apply(d->machine, ++d->index, &(struct jsm_entry){.items = items, .n_items = 2});
+    cb_buf_fini(&set);
+    desk_serve(d, 3);
+    desk_join(d, s, "p1");
+    desk_command(d, s, (struct cb_command){.op = CB_OP_CONN_OPEN});
+    desk_apply_all(d);
+}
+
+void desk_stop(struct desk *d, struct desk_stream *s)
+{
+    desk_close(d, s);
+    desk_fini(d);
+}
+
 void desk_read(struct desk *d, struct desk_stream *s, uint64_t read, uint32_t kind, uint64_t after)
 {
     struct wire_read r = {.read = read, .conn = 1, .kind = kind, .after = after};

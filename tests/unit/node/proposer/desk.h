@@ -31,6 +31,7 @@ struct desk_stream {
     struct desk_message got[DESK_MESSAGES_MAX];
     unsigned n_got;
     uint64_t seq;
+    uint64_t n_commands; /* sent by desk_command */
 };
 
 /* A body that was asked for. */
@@ -106,6 +107,11 @@ void desk_attach(struct desk *d,
 uint64_t desk_join(struct desk *d, struct desk_stream *s, const char *name);
 /* One request: CONN_OPEN, or a put of `body` when that is not NULL. */
 void desk_request(struct desk *d, struct desk_stream *s, uint64_t number, const char *body);
+/* Sends the command for connection 1, as the stream's next request. */
+void desk_command(struct desk *d, struct desk_stream *s, struct cb_command command);
+/* Starts a leader with that policy, and a stream that has opened connection 1. */
+void desk_start(struct desk *d, struct desk_stream *s, const struct cb_policy *policy);
+void desk_stop(struct desk *d, struct desk_stream *s);
 void desk_read(struct desk *d, struct desk_stream *s, uint64_t read, uint32_t kind, uint64_t after);
 void desk_ack(struct desk *d, struct desk_stream *s, uint64_t number);
 void desk_advance(struct desk *d, uint64_t ns);

@@ -13,14 +13,6 @@
 
 static struct desk d;
 static struct desk_stream proxy;
-static uint64_t n_requests;
-
-static void send(struct cb_command command)
-{
-    struct wire_request r = {.number = ++n_requests, .command = command};
-    r.command.conn = 1;
-    desk_send(&d, &proxy, &(struct wire_to_node){.requests = &r, .n_requests = 1});
-}
 
 static void start(bool is_ordered, uint32_t max_attempts)
 {
@@ -29,30 +21,13 @@ static void start(bool is_ordered, uint32_t max_attempts)
         .values = {[CB_POLICY_GROUP] = {.is_set = true, .n = 1, .text = cb_span_str("k")},
                    [CB_POLICY_ORDERED] = {.is_set = true, .n = is_ordered},
                    [CB_POLICY_MAX_ATTEMPTS] = {.is_set = true, .n = max_attempts}}};
-    struct cb_buf set = CB_BUF_NULL;
-    cb_policy_encode(&set, &policy);
-    const struct jsm_item items[] = {
-        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_ORDER, .name = cb_span_str("test")},
-        {.kind = JSM_ITEM_OPERATION,
-         .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}}};
-    desk_init(&d);
-    jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = items, .n_items = 2});
-    cb_buf_fini(&set);
-    desk_serve(&d, 3);
-    desk_join(&d, &proxy, "p1");
-    n_requests = 0;
-    send((struct cb_command){.op = CB_OP_CONN_OPEN});
-}
-
-static void stop(void)
-{
-    desk_close(&d, &proxy);
-    desk_fini(&d);
+    desk_start(&d, &proxy, &policy);
 }
 
 static void put(const char *body)
 {
-    send((struct cb_command){.op = CB_OP_PUT, .ttr = TTR_S, .body = cb_span_str(body)});
+    desk_command(&d, &proxy,
+                 (struct cb_command){.op = CB_OP_PUT, .ttr = TTR_S, .body = cb_span_str(body)});
     desk_apply_all(&d);
 }
 
@@ -60,7 +35,7 @@ static void put(const char *body)
 static bool is_late(uint64_t commit_ms, bool is_busy)
 {
     proxy.is_busy = is_busy;
-    send((struct cb_command){.op = CB_OP_RESERVE});
+    desk_command(&d, &proxy, (struct cb_command){.op = CB_OP_RESERVE});
     desk_advance(&d, commit_ms * CB_NS_PER_MS);
     desk_apply_all(&d);
     proxy.is_busy = false;
@@ -79,7 +54,7 @@ static void an_ordered_job_is_late_after_half_of_its_ttr(void **state)
         start(true, 0);
         put(GROUPED);
         assert_int_equal(is_late(ms, false), ms > TTR_MS / 2);
-        stop();
+        desk_stop(&d, &proxy);
     }
 }
 
@@ -90,7 +65,7 @@ static void a_job_without_an_order_is_never_late(void **state)
         start(is_ordered, 0);
         put(is_ordered ? "{}" : GROUPED);
         assert_false(is_late(2 * TTR_MS, false));
-        stop();
+        desk_stop(&d, &proxy);
     }
 }
 
@@ -103,7 +78,7 @@ static void a_job_is_late_only_once_and_not_on_its_last_attempt(void **state)
             put(GROUPED);
             assert_int_equal(is_late(2 * TTR_MS, is_busy), max_attempts != 1);
             assert_true(max_attempts == 1 || !is_late(2 * TTR_MS, is_busy));
-            stop();
+            desk_stop(&d, &proxy);
         }
     }
 }

@@ -10,21 +10,14 @@
 
 static struct desk d;
 static struct desk_stream proxy;
-static uint64_t n_requests;
 static unsigned n_deleted, n_refused;
-
-static void send(struct cb_command command)
-{
-    struct wire_request r = {.number = ++n_requests, .command = command};
-    r.command.conn = 1;
-    desk_send(&d, &proxy, &(struct wire_to_node){.requests = &r, .n_requests = 1});
-}
 
 static void put(unsigned key)
 {
     char body[32];
-    (void)snprintf(body, sizeof(body), "{\"k\":%u,\"v\":%u}", key, (unsigned)n_requests);
-    send((struct cb_command){.op = CB_OP_PUT, .ttr = 60, .body = cb_span_str(body)});
+    (void)snprintf(body, sizeof(body), "{\"k\":%u,\"v\":%u}", key, (unsigned)proxy.n_commands);
+    desk_command(&d, &proxy,
+                 (struct cb_command){.op = CB_OP_PUT, .ttr = 60, .body = cb_span_str(body)});
 }
 
 static void start(void)
@@ -33,26 +26,8 @@ static void start(void)
         .pattern = cb_span_str("*"),
         .values = {[CB_POLICY_UNIQUE] = {.is_set = true, .n = 1, .text = cb_span_str("k")},
                    [CB_POLICY_ON_DUPLICATE] = {.is_set = true, .n = 1}}};
-    struct cb_buf set = CB_BUF_NULL;
-    cb_policy_encode(&set, &policy);
-    const struct jsm_item items[] = {
-        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_ORDER, .name = cb_span_str("test")},
-        {.kind = JSM_ITEM_OPERATION,
-         .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}}};
-    desk_init(&d);
-    jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = items, .n_items = 2});
-    cb_buf_fini(&set);
-    desk_serve(&d, 3);
-    desk_join(&d, &proxy, "p1");
-    n_requests = n_deleted = n_refused = 0;
-    send((struct cb_command){.op = CB_OP_CONN_OPEN});
-    desk_apply_all(&d);
-}
-
-static void stop(void)
-{
-    desk_close(&d, &proxy);
-    desk_fini(&d);
+    desk_start(&d, &proxy, &policy);
+    n_deleted = n_refused = 0;
 }
 
 static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
@@ -104,7 +79,7 @@ static void an_update_before_the_delete_keeps_the_job(void **state)
             delete_job(1, revision_of(1));
             desk_apply_all(&d);
             assert_int_equal(n_deleted, 1);
-            stop();
+            desk_stop(&d, &proxy);
         }
     }
 }
@@ -122,7 +97,7 @@ static void an_update_in_the_same_entry_keeps_the_job(void **state)
     proposer_turn(d.p);
     desk_apply_all(&d);
     assert_int_equal(n_refused, 1);
-    stop();
+    desk_stop(&d, &proxy);
 }
 
 /* Each side gets its turn although the other never pauses. */
@@ -144,7 +119,7 @@ static void deletes_and_puts_take_turns(void **state)
     assert_in_range(jsm_read_next_id(d.machine), 2 * ROUNDS - 5, 2 * ROUNDS + 1);
     desk_apply_all(&d);
     assert_int_equal(n_deleted, ROUNDS);
-    stop();
+    desk_stop(&d, &proxy);
 }
 
 static void deletes_with_and_without_a_revision_share_an_entry(void **state)
@@ -161,7 +136,7 @@ static void deletes_with_and_without_a_revision_share_an_entry(void **state)
     desk_apply_all(&d);
     assert_int_equal(n_refused, 100);
     assert_int_equal(d.n_log, before + 1);
-    stop();
+    desk_stop(&d, &proxy);
 }
 
 /* Each delete needs an entry of its own, because another operation precedes it. */
@@ -184,7 +159,7 @@ static void a_series_of_drains_keeps_no_session_waiting(void **state)
     assert_int_equal(jsm_read_next_id(d.machine), 2);
     desk_apply_all(&d);
     assert_int_equal(n_refused, 100);
-    stop();
+    desk_stop(&d, &proxy);
 }
 
 int main(void)
