@@ -150,9 +150,14 @@ static bool check_revisions(struct ctl_action *a, struct ctl_queue *q, size_t n)
                           : NULL;
     a->policies_version = a->is_checked ? a->policies_version : all.version;
     a->is_checked = true;
+    const char *tube = ""; /* the last one that was looked up */
     for (const struct entry *e = first_entry(a); why == NULL && e < first_entry(a) + n; e++) {
-        if (e->revision == CB_REVISION_UNKNOWN && e->state != CB_STATE_BURIED &&
-            ctl_policies_have(&all, cb_span_str(tube_of(a, e)), CB_POLICY_UNIQUE)) {
+        if (e->revision != CB_REVISION_UNKNOWN || e->state == CB_STATE_BURIED ||
+            strcmp(tube, tube_of(a, e)) == 0) {
+            continue;
+        }
+        tube = tube_of(a, e);
+        if (ctl_policies_have(&all, cb_span_str(tube), CB_POLICY_UNIQUE)) {
             why = "the tube has the policy key unique, and not only buried jobs are selected";
         }
     }
