@@ -162,6 +162,15 @@ def what_became_of_a_request(options):
     check("n3 is no longer a member" in tool(options, nodes, *remove), "it was done after all")
 
 
+def a_transfer_waits_for_a_member_that_has_just_started(options):
+    nodes = cluster()
+    nodes[0].change = lambda: (DONE, "")
+    nodes[1].trouble = "it has just restarted"
+    tool(options, nodes, "transfer-leader", "n2", code=1)
+    threading.Timer(1, setattr, (nodes[1], "trouble", "")).start()
+    tool(options, nodes, "transfer-leader", "n2")
+
+
 def a_move_waits_for_the_leader(options):
     nodes = cluster()
     old = types.SimpleNamespace(id=3, name="n3", address=nodes[2].address.replace("127.0.0.1", "localhost"))
@@ -245,4 +254,4 @@ if __name__ == "__main__":
     testing.main([a_leader_without_a_verdict, the_leader_names_the_members, two_clusters_in_one_list,
                   one_node_by_two_names, clocks_that_differ, what_became_of_a_request, nobody_answers,
                   health_as_the_nodes_report_it, a_failed_handshake, compaction, a_move_waits_for_the_leader,
-                  the_leader_fails_while_a_new_node_is_checked])
+                  a_transfer_waits_for_a_member_that_has_just_started, the_leader_fails_while_a_new_node_is_checked])

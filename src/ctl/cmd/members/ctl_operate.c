@@ -12,6 +12,7 @@
 
 #define NODE_PORT 11301 /* as in a bundle */
 #define PROGRESS_MS 250
+#define SETTLE_NS (2 * CB_NS_PER_S)
 
 /* ---- add ---- */
 
@@ -229,6 +230,25 @@ enum cli_exit ctl_operate_remove(const struct ctl_targets *t,
     return m != NULL ? take_out(t, o, m, ctl_look_removal, error) : CLI_FAILED;
 }
 
+/* Waits a little, because no follower is healthy right after an election or its own start. */
+static bool
+check_successor(const struct ctl_targets *t, const char *name, bool force, struct cb_buf *error)
+{
+    struct ctl_status s;
+    for (uint64_t until_ns = 0; ctl_find_leader(t, &s, error); uv_sleep(PROGRESS_MS)) {
+        const struct ctl_member *m = member_of(&s, name, error);
+        if (m == NULL || force || m->trouble[0] == '\0') {
+            return m != NULL;
+        }
+        until_ns = until_ns != 0 ? until_ns : uv_hrtime() + SETTLE_NS;
+        if (uv_hrtime() >= until_ns) {
+            return CB_FAIL(error, "%s is unhealthy: %s; use --force to try anyway", name,
+                           m->trouble);
+        }
+    }
+    return false;
+}
+
 enum cli_exit ctl_operate_transfer(const struct ctl_targets *t,
                                    const struct ctl_operate_options *o,
                                    char **words,
@@ -242,15 +262,8 @@ enum cli_exit ctl_operate_transfer(const struct ctl_targets *t,
         return CLI_FAILED;
     }
     memcpy(q.name, name, strlen(name) + 1);
-    if (!ctl_find_leader(t, &s, error)) {
-        return CLI_FAILED;
-    }
-    const struct ctl_member *m = name[0] != '\0' ? member_of(&s, name, error) : NULL;
-    if (name[0] != '\0' && (m == NULL || (!o->force && m->trouble[0] != '\0'))) {
-        if (m != NULL) {
-            cb_buf_printf(error, "%s is unhealthy: %s; use --force to try anyway", name,
-                          m->trouble);
-        }
+    if (name[0] != '\0' ? !check_successor(t, name, o->force, error)
+                        : !ctl_find_leader(t, &s, error)) {
         return CLI_FAILED;
     }
     enum cli_exit outcome = ctl_change(t, &q, NULL, error);
