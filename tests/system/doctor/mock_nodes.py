@@ -27,6 +27,7 @@ class Node(grpc.GenericRpcHandler):
         self.server = grpc.server(futures.ThreadPoolExecutor(2), handlers=[self])
         self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
         self.values = {"leader": 1, "term": 7, "commit": 100, "applied": 100, "cluster": 0, "wall_ms": 0}
+        self.level, self.level_max = 0, 0
         self.members, self.change, self.state = [], None, BOOTSTRAPPED
         self.problem, self.trouble, self.failure, self.counters = "", "", None, {}
         self.server.start()
@@ -48,13 +49,14 @@ class Node(grpc.GenericRpcHandler):
             text += field(12, field(1, m.id) + field(2, m.name.encode()) + field(3, m.address.encode()) + field(5, b"voter"))
         for name, value in self.counters.items():
             text += field(15, field(1, name.encode()) + field(2, value))
+        text += field(23, self.level) + field(24, self.level_max)
         return text + field(13, int(leads)) + field(28, self.problem.encode()) + field(29, self.trouble.encode())
 
     def identify(self, _request, context):
         if self.state is None:
             context.abort(grpc.StatusCode.UNAVAILABLE, "gone")
         text = field(1, self.state) + field(2, self.values["cluster"])
-        return text + field(3, self.id) + field(4, self.name.encode())
+        return text + field(3, self.id) + field(4, self.name.encode()) + field(8, self.level_max)
 
     def changed(self, _request, context):
         result = self.change()
@@ -195,6 +197,19 @@ def the_leader_fails_while_a_new_node_is_checked(options):
         equal(bool(asked), is_ours, "whether the change was requested")
 
 
+def no_member_is_removed_for_a_node_that_is_too_old(options):
+    """The removal of the last old member raises the feature level."""
+    nodes, new, asked = cluster(), Node("n3", 4), []
+    new.state, new.level_max = JOINING, 1
+    nodes[2].server.stop(None)
+    nodes[0].change = lambda: asked.append(1) or (REFUSED, "no")
+    for level, supported, can_join in (1, (2, 2), False), (2, (2, 2), False), (1, (2, 1), True):
+        for node, level_max in zip(nodes, supported, strict=False):
+            node.level, node.level_max = level, level_max
+        tool(options, nodes, "member", "replace", "n3", f"n3={new.address}", "--yes", "--timeout=5s", code=1)
+        equal(bool(asked), can_join, f"whether the removal was requested at level {level} of {supported}")
+
+
 def nobody_answers(options):
     nodes = cluster()
     for n in nodes:
@@ -254,4 +269,5 @@ if __name__ == "__main__":
     testing.main([a_leader_without_a_verdict, the_leader_names_the_members, two_clusters_in_one_list,
                   one_node_by_two_names, clocks_that_differ, what_became_of_a_request, nobody_answers,
                   health_as_the_nodes_report_it, a_failed_handshake, compaction, a_move_waits_for_the_leader,
-                  a_transfer_waits_for_a_member_that_has_just_started, the_leader_fails_while_a_new_node_is_checked])
+                  a_transfer_waits_for_a_member_that_has_just_started, the_leader_fails_while_a_new_node_is_checked,
+                  no_member_is_removed_for_a_node_that_is_too_old])

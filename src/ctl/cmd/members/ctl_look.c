@@ -3,6 +3,7 @@
 #include <string.h>
 #include <uv.h>
 
+#include "common/base/cb_math.h"
 #include "common/sys/cb_addr.h"
 #include "common/wire/wire_exchange.h"
 #include "ctl/client/ctl_change.h"
@@ -54,6 +55,20 @@ static bool is_of_cluster(const struct ctl_status *s, uint64_t cluster)
     return false;
 }
 
+/* Returns the feature level after the removal of the member that `q` replaces. The leader raises it
+ * as soon as all others allow, which is before the new node can be added. */
+static uint32_t level_without(const struct ctl_status *s, const struct wire_change_request *q)
+{
+    uint32_t common = UINT32_MAX, current = 0;
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (m->is_member && strcmp(m->name, q->name) != 0 && strcmp(m->grpc, q->grpc) != 0) {
+            common = (uint32_t)cb_min(common, m->level_max);
+            current = (uint32_t)cb_max(current, m->level);
+        }
+    }
+    return common == UINT32_MAX ? 0 : (uint32_t)cb_max(common, current);
+}
+
 enum ctl_look
 ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, struct cb_buf *error)
 {
@@ -88,6 +103,13 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
                          "changed. It must start empty, with a running member in its --cluster or "
                          "--join. If it has data, which may hold jobs that exist nowhere else, "
                          "{start empty}");
+    } else if (cb_max(r.level_max, 1) < level_without(s, q)) {
+        cb_buf_printf(
+            error,
+            "%s at %s runs an older release than the members that would remain, and could "
+            "not join them, so nothing was changed: upgrade it or, while an old member is "
+            "left, give it a new name and address",
+            q->name, q->grpc);
     } else {
         return CTL_LOOK_WAITS;
     }
