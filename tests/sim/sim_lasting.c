@@ -141,7 +141,10 @@ static void fail_member(struct sim *s)
         while (n == sim_leader(s) || n == follower) {
             n = sim_fault_any_node(s);
         }
-        s->cut[n->id][follower->id] = s->cut[follower->id][n->id] = 1;
+        /* The first release does not report whom it cannot reach, so no leader can know of a cut
+         * between two such members. */
+        bool is_reported = n->level_max > JSM_LEVEL_FIRST || follower->level_max > JSM_LEVEL_FIRST;
+        s->cut[n->id][follower->id] = s->cut[follower->id][n->id] = is_reported;
         sim_fault_links_changed(s);
     }
 }
