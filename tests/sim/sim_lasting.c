@@ -18,6 +18,8 @@
 #define ELECTIONS_MAX 2
 #define FREEZE_NS SECONDS(15)
 #define LOAN_POLL_NS MILLIS(1)
+/* A new client can choose a frozen proxy, so it may take several. */
+#define NEW_CLIENTS_MAX 10
 
 struct sim_lasting {
     uint64_t began_ns;
@@ -198,6 +200,15 @@ static void on_end(void *arg)
     sim_faults_boot_rest(s);
 }
 
+/* If all clients wait for jobs or for a frozen proxy, the leader has nothing to commit. */
+static void on_idle(void *arg)
+{
+    struct sim *s = arg;
+    if (sim_leader(s) != NULL && sim_oracle_index(s->oracle) == s->lasting->index) {
+        sim_conn_open(s);
+    }
+}
+
 static void lose(struct sim_node *n)
 {
     struct sim *s = n->sim;
@@ -211,7 +222,11 @@ static void lose(struct sim_node *n)
         n->stays_down = false;
         sim_node_boot(n);
     }
-    sim_at(s, sim_now(s) + 2 * SIM_CALM_STALL_MAX_NS + s->lasting->delay_ns, on_end, s);
+    uint64_t allowed_ns = 2 * SIM_CALM_STALL_MAX_NS + s->lasting->delay_ns;
+    for (unsigned i = 0; i < NEW_CLIENTS_MAX; i++) {
+        sim_at(s, sim_now(s) + allowed_ns / 2 + i * POLL_NS, on_idle, s);
+    }
+    sim_at(s, sim_now(s) + allowed_ns, on_end, s);
 }
 
 static void on_poll(void *arg)
