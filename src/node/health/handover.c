@@ -18,16 +18,23 @@
 
 /* ---- the successor ---- */
 
+/* Only a new entry renews this measurement, and a leader with a stalled disk may propose none. The
+ * limit keeps one long pause of the others' disks from ruling them out for good. */
+static uint64_t last_write_ms(const struct health_row *row)
+{
+    return cb_min(row->progress.write_ms, CB_DISK_STALLED_MS);
+}
+
 /* Returns how long the member's next write will probably take. */
 static uint64_t write_ms(const struct health_row *row)
 {
-    return cb_max(row->report.disk_delay_ms, row->progress.write_ms);
+    return cb_max(row->report.disk_delay_ms, last_write_ms(row));
 }
 
 /* Returns how long the leader waits for the successor's disk. A stalled disk gets no more. */
 static uint64_t disk_wait_ms(const struct health_row *row)
 {
-    return row != NULL ? WRITES_AWAITED * cb_min(row->progress.write_ms, CB_DISK_STALLED_MS) : 0;
+    return row != NULL ? WRITES_AWAITED * last_write_ms(row) : 0;
 }
 
 /* Excludes the members that would not improve on this leader, or would hand leadership back. */
@@ -40,9 +47,8 @@ static bool is_candidate(const struct health_table *t,
     case HANDOVER_STOP: /* the alternative is an election, which any voter may win */
         return row->progress.role == REPLICA_VOTER && row->progress.silent_ms != UINT64_MAX;
     case HANDOVER_OPERATOR:
-        return can_lead;
     case HANDOVER_DISK:
-        return can_lead && write_ms(row) < TRANSFER_MS;
+        return can_lead;
     case HANDOVER_UNREACHABLE: /* certificates tend to expire together */
         return can_lead && row->report.disk_delay_ms < HANDOVER_SLOW_MS &&
                !row->report.omits_expiry;

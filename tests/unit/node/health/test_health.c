@@ -129,21 +129,30 @@ static void the_healthiest_member_succeeds(void **state)
     assert_int_equal(hand_over(HANDOVER_STOP, 0), 2);
 }
 
-static bool slow_leader_hands_over(uint64_t write_ms)
+static bool slow_leader_hands_over(uint64_t delay_ms, uint64_t write_ms)
 {
     struct handover h = {0};
     lead(3);
     b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
     b->progress.write_ms = c->progress.write_ms = write_ms;
-    handover_check(&h, &t, (struct handover_disk){.delay_ms = 1500});
+    handover_check(&h, &t, (struct handover_disk){.delay_ms = delay_ms});
     return h.reason == HANDOVER_DISK;
 }
 
 static void an_idle_disk_is_not_taken_for_a_fast_one(void **state)
 {
     (void)state;
-    assert_true(slow_leader_hands_over(5));
-    assert_false(slow_leader_hands_over(1200));
+    assert_true(slow_leader_hands_over(1500, 5));
+    assert_false(slow_leader_hands_over(1500, 1200));
+}
+
+/* A blocked leader proposes nothing, so the time of the followers' last write never changes. */
+static void a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was(void **state)
+{
+    (void)state;
+    assert_true(slow_leader_hands_over(5000, 1200));
+    assert_false(slow_leader_hands_over(11000, 60000));
+    assert_true(slow_leader_hands_over(13000, 60000));
 }
 
 static bool is_paused_after(struct handover *h, uint64_t ms)
@@ -178,6 +187,7 @@ int main(void)
         cmocka_unit_test(the_quorum_is_that_of_all_voters),
         cmocka_unit_test(the_healthiest_member_succeeds),
         cmocka_unit_test(an_idle_disk_is_not_taken_for_a_fast_one),
+        cmocka_unit_test(a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was),
         cmocka_unit_test(the_leader_waits_for_a_slow_successors_log_and_vote),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
