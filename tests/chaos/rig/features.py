@@ -238,9 +238,20 @@ class Operator(Actor):
     def restore(self):
         with self.client("restore") as client:
             client.put(b"restored")
-        # A load ignores max-jobs, so without the clear each one would double the tube.
+        # A load ignores max-jobs, so each one would double a tube that still has its jobs.
         return (self.tool("backup", "features.backup", "--overwrite")
-                and self.tool("clear", f"{NAMESPACE}/all", "--yes") and self.load("restore", "features.backup"))
+                and self.delete_listed("all") and self.load("restore", "features.backup"))
+
+    def delete_listed(self, tube):
+        """Under a leader of 0.5.0, `clear` refuses a tube with the policy key unique."""
+        c = self.rig.cluster
+        listed = c.tool("jobs", f"{NAMESPACE}/{tube}", "--limit=0", "--json", c.via_nodes, code=None, timeout=TOOL_S)
+        if listed.returncode != 0:
+            return False
+        with self.client(tube) as client:
+            deletes = [b"delete %d" % job["id"] for job in json.loads(listed.stdout)["jobs"]]
+            collections.deque(client.pipelined(deletes), 0)
+        return True
 
     def import_binlog(self):
         return self.load("import", "binlog")
