@@ -26,8 +26,8 @@ class Node(grpc.GenericRpcHandler):
         self.name, self.id = name, number
         self.server = grpc.server(futures.ThreadPoolExecutor(2), handlers=[self])
         self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
-        self.values = {"leader": 1, "term": 7, "commit": 100, "applied": 100, "cluster": 0, "wall_ms": 0}
-        self.level, self.level_max = 0, 0
+        self.values = {"leader": 1, "term": 7, "commit": 100, "applied": 100, "cluster": 0, "wall_ms": 0,
+                       "level": 0, "level_max": 0}
         self.members, self.change, self.state = [], None, BOOTSTRAPPED
         self.problem, self.trouble, self.failure, self.counters = "", "", None, {}
         self.server.start()
@@ -43,20 +43,20 @@ class Node(grpc.GenericRpcHandler):
         v = self.values
         leads = v["leader"] == self.id
         text = field(1, self.name.encode()) + field(2, self.id) + field(3, b"leader" if leads else b"follower")
-        for number, name in ((4, "term"), (5, "leader"), (6, "commit"), (7, "applied"), (21, "cluster"), (22, "wall_ms")):
+        for number, name in ((4, "term"), (5, "leader"), (6, "commit"), (7, "applied"), (21, "cluster"),
+                             (22, "wall_ms"), (23, "level"), (24, "level_max")):
             text += field(number, v[name])
         for m in self.members:
             text += field(12, field(1, m.id) + field(2, m.name.encode()) + field(3, m.address.encode()) + field(5, b"voter"))
         for name, value in self.counters.items():
             text += field(15, field(1, name.encode()) + field(2, value))
-        text += field(23, self.level) + field(24, self.level_max)
         return text + field(13, int(leads)) + field(28, self.problem.encode()) + field(29, self.trouble.encode())
 
     def identify(self, _request, context):
         if self.state is None:
             context.abort(grpc.StatusCode.UNAVAILABLE, "gone")
         text = field(1, self.state) + field(2, self.values["cluster"])
-        return text + field(3, self.id) + field(4, self.name.encode()) + field(8, self.level_max)
+        return text + field(3, self.id) + field(4, self.name.encode()) + field(8, self.values["level_max"])
 
     def changed(self, _request, context):
         result = self.change()
@@ -200,12 +200,12 @@ def the_leader_fails_while_a_new_node_is_checked(options):
 def no_member_is_removed_for_a_node_that_is_too_old(options):
     """The removal of the last old member raises the feature level."""
     nodes, new, asked = cluster(), Node("n3", 4), []
-    new.state, new.level_max = JOINING, 1
+    new.state, new.values["level_max"] = JOINING, 1
     nodes[2].server.stop(None)
     nodes[0].change = lambda: asked.append(1) or (REFUSED, "no")
     for level, supported, can_join in (1, (2, 2), False), (2, (2, 2), False), (1, (2, 1), True):
         for node, level_max in zip(nodes, supported, strict=False):
-            node.level, node.level_max = level, level_max
+            node.values.update(level=level, level_max=level_max)
         tool(options, nodes, "member", "replace", "n3", f"n3={new.address}", "--yes", "--timeout=5s", code=1)
         equal(bool(asked), can_join, f"whether the removal was requested at level {level} of {supported}")
 

@@ -47,6 +47,11 @@ def show(c, job):
     return c.tool.json("show", job, c.via_proxy)
 
 
+def text_with_error(c, job):
+    text = c.tool.text("show", job, c.via_proxy)
+    return "Mail: " in text and text
+
+
 def a_job_is_explained(options):
     with Cluster(options, "explained", nodes=1) as c, c.client() as client:
         keep(c, "mail*", "keep=1h", "group=json:tenant", "max-attempts=2", "dead-letter=dead")
@@ -76,9 +81,8 @@ def a_job_is_explained(options):
 
         listed = c.tool.json("jobs", "--failed", "--grep", "at line 7", c.via_nodes)["jobs"]
         equal([job["error"] for job in listed], [HOSTILE.decode(errors="replace")], "the failed job's error")
-        until("a leader that replies at once", 60, lambda: c.tool.json("show", failed, c.via_proxy).get("error"))
-        for words in ["show", failed, c.via_nodes], ["jobs", "--failed", c.via_nodes]:
-            text = c.tool.text(*words)
+        via_proxy = until("a leader that replies at once", 60, lambda: text_with_error(c, failed))
+        for text in via_proxy, c.tool.text("show", failed, c.via_nodes), c.tool.text("jobs", "--failed", c.via_nodes):
             check("Mail: \\x1b[2Jcafé \\xff" in text and "\x1b" not in text, f"the error in {text!r}")
         c.tool("redrive", "dead", "--grep", "at line 7", c.via_nodes)
         c.tool("delete", failed, c.via_proxy)

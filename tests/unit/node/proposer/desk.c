@@ -347,23 +347,24 @@ uint64_t desk_join(struct desk *d, struct desk_stream *s, const char *name)
     return s->got[0].m.attached.session;
 }
 
+static void send_request(struct desk *d, struct desk_stream *s, struct wire_request r)
+{
+    r.command.conn = 1;
+    desk_send(d, s, &(struct wire_to_node){.requests = &r, .n_requests = 1});
+}
+
 void desk_request(struct desk *d, struct desk_stream *s, uint64_t number, const char *body)
 {
-    struct wire_request r = {.number = number, .command.conn = 1, .command.op = CB_OP_CONN_OPEN};
+    struct cb_command command = {.op = CB_OP_CONN_OPEN};
     if (body != NULL) {
-        r.command.op = CB_OP_PUT;
-        r.command.ttr = 60;
-        r.command.body = cb_span_str(body);
+        command = (struct cb_command){.op = CB_OP_PUT, .ttr = 60, .body = cb_span_str(body)};
     }
-    struct wire_to_node m = {.requests = &r, .n_requests = 1};
-    desk_send(d, s, &m);
+    send_request(d, s, (struct wire_request){.number = number, .command = command});
 }
 
 void desk_command(struct desk *d, struct desk_stream *s, struct cb_command command)
 {
-    struct wire_request r = {.number = ++s->n_commands, .command = command};
-    r.command.conn = 1;
-    desk_send(d, s, &(struct wire_to_node){.requests = &r, .n_requests = 1});
+    send_request(d, s, (struct wire_request){.number = ++s->n_commands, .command = command});
 }
 
 void desk_start(struct desk *d, struct desk_stream *s, const struct cb_policy *policy)
