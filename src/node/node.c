@@ -259,6 +259,7 @@ static void on_before_sleep(uv_prepare_t *prepare)
     members_turn(n->members);
     core_turn(n->core);
     core_before_sleep(n->core);
+    rpc_hold_older_clients(proposer_is_overdrawn(core_proposer(n->core)));
     keep_anchor(n);
     cb_trace_turn(&n->turn_cpu_ns);
 }

@@ -73,6 +73,8 @@ void rpc_set_io_threads(struct rpc *rpc, unsigned count);
  * client, so current clients, which limit what they send, keep gRPC's. Only `turns` of the older
  * ones can send a large message on a stream at a time. Call it before a server starts. */
 void rpc_limit_older_clients(struct rpc *rpc, unsigned turns);
+/* While this is on, none of those clients can send a large message. It applies to the process. */
+void rpc_hold_older_clients(bool on);
 
 /* Every server and client must have been told to close before. Waits for them, joins the threads
  * and frees `rpc`; then calls `cb`, from the loop. Nothing of this layer runs after that. */

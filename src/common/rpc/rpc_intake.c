@@ -4,17 +4,17 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <uv.h>
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/rpc/rpc.h"
 
 /* A message of the default job size needs no turn. */
 #define FREE_BYTES (128 * CB_KIB)
 /* A frozen client loses its turn long before the sessions of those behind it expire. */
-#define SILENCE_NS (3 * CB_NS_PER_S)
+#define SILENCE_MS 3000
 
 /* RFC 9113, 4.1 and 6.9 */
 enum { STREAM_AT = 5, HEADER_LEN = 9, UPDATE_LEN = 13 };
@@ -26,7 +26,7 @@ struct rpc_intake {
     uint64_t credit; /* that gRPC has given since the last receive began */
 
     unsigned turns;
-    _Atomic uint64_t heard_ns;
+    _Atomic unsigned silent_ms;
     uint8_t head[UPDATE_LEN]; /* of the next frame */
     size_t head_len;
     size_t rest; /* of the frame that is passing */
@@ -35,6 +35,7 @@ struct rpc_intake {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct cb_list line = {&line, &line}; /* the first ones have their turn */
+static atomic_bool is_held;
 
 struct rpc_intake *rpc_intake_create(unsigned turns)
 {
@@ -47,11 +48,26 @@ struct rpc_intake *rpc_intake_create(unsigned turns)
 
 /* --- turns --- */
 
+void rpc_hold_older_clients(bool on)
+{
+    atomic_store_explicit(&is_held, on, memory_order_relaxed);
+}
+
 void rpc_intake_heard(struct rpc_intake *in)
 {
     if (in != NULL) {
-        in->heard_ns = uv_hrtime();
+        in->silent_ms = 0;
     }
+}
+
+void rpc_intake_waited(struct rpc_intake *in, unsigned ms)
+{
+    pthread_mutex_lock(&lock);
+    in->silent_ms += ms;
+    if (in->silent_ms >= SILENCE_MS) {
+        cb_list_remove(&in->link);
+    }
+    pthread_mutex_unlock(&lock);
 }
 
 static bool has_turn(struct rpc_intake *in)
@@ -61,18 +77,10 @@ static bool has_turn(struct rpc_intake *in)
     if (!cb_list_is_linked(&in->link)) {
         cb_list_push_back(&line, &in->link);
     }
-    CB_LIST_FOREACH_SAFE(link, next, &line)
-    {
-        if (link == &in->link || ahead == in->turns) {
-            break;
-        }
-        if (CB_CONTAINER(link, struct rpc_intake, link)->heard_ns + SILENCE_NS < in->heard_ns) {
-            cb_list_remove(link);
-        } else {
-            ahead++;
-        }
+    for (struct cb_list *it = line.next; it != &in->link && ahead < in->turns; it = it->next) {
+        ahead++;
     }
-    return ahead < in->turns;
+    return ahead < in->turns && !is_held;
 }
 
 /* Ends the turn, and changes the number of references. */

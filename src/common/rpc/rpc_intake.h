@@ -29,7 +29,11 @@ void rpc_intake_ref(struct rpc_intake *in);
 void rpc_intake_unref(struct rpc_intake *in);
 /* Ends the turn, because a stream starts its next receive. */
 void rpc_intake_restart(struct rpc_intake *in);
-/* Notes bytes from the client, which loses its turn if it is silent. */
+/* Notes bytes from the client. */
 void rpc_intake_heard(struct rpc_intake *in);
+
+/* Notes time in which a stream was ready for the client's bytes. A client that sends none loses its
+ * turn. Other time must not count: the turn's memory is still in use, and the delay is ours. */
+void rpc_intake_waited(struct rpc_intake *in, unsigned ms);
 
 #endif

@@ -18,6 +18,11 @@ void proposer_set_session_memory(struct proposer *p, uint64_t bytes)
     prop_flow_divide(p);
 }
 
+bool proposer_is_overdrawn(const struct proposer *p)
+{
+    return p->flow.requests.large.lent > p->flow.requests.large.limit;
+}
+
 void prop_flow_divide(struct proposer *p)
 {
     p->flow.share =

@@ -5,7 +5,8 @@ import concurrent.futures
 import signal
 import time
 
-from cbtest import releases, testing
+from cbtest import releases, slow_disks, testing
+from cbtest.cluster import Cluster
 from cbtest.measure import Peaks
 from cbtest.testing import check, equal, say, until
 from workload import MIB, delete_many, put_many, small_cluster, wait_healthy
@@ -111,5 +112,36 @@ def released_proxies(options):
         bursts(c, SIZES)
 
 
+def released_proxies_wait_for_a_stalled_disk(options):
+    """A proxy whose job has arrived falls silent, and then reconnects. Neither may let further jobs in."""
+    releases.skip_without()
+    flags = "--election-ms", 2000, "--memory-limit", "256m", "--session-timeout", "120s"
+    with Cluster(options, "stalled", *flags, start=False, proxies=20, proxy_args=("-z", 4 * MIB)) as c:
+        c.bins.update({f"p{i + 1}": releases.programs(options, releases.FOURTH) for i in range(20)})
+        slow_disks.make_slowable(c).start_all()
+        clients = [c.client(name, PATIENCE_S) for name in c.proxies]
+        for client in clients:
+            client.put(b"attached")
+        leader = c.leader()
+        idle = c.memory(leader)[0]
+        for name in c.names:
+            slow_disks.slow(c, name, added_s=25)
+        futures = start_each(lambda client: put_many(client, 1, 4 * MIB), clients)
+        time.sleep(22)  # the stall
+        grown = (c.memory(leader)[0] - idle) // MIB
+        say(f"the leader has grown by {grown} MiB")
+        check(grown < 70, "the leader took jobs that it could not store")
+
+        frozen = list(c.proxies)[:10]  # they must lose their turns, and not their sessions
+        for name in frozen:
+            c.signal(name, signal.SIGSTOP)
+        for name in c.names:
+            slow_disks.slow(c, name)
+        until("the puts of the others", 80, lambda: all(future.done() for future in futures[len(frozen):]))
+        for name in frozen:
+            c.signal(name, signal.SIGCONT)
+        equal(sum(map(len, results(futures))), len(clients), "accepted puts")
+
+
 if __name__ == "__main__":
-    testing.main([without_tls, with_tls, released_proxies])
+    testing.main([released_proxies_wait_for_a_stalled_disk, without_tls, with_tls, released_proxies])

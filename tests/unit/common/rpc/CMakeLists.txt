@@ -10,7 +10,7 @@ foreach(name unary stream shutdown death health slow tls threads pump cork)
     ENVIRONMENT "${CB_TEST_ENVIRONMENT}")
 endforeach()
 
-cb_test(test_rpc_intake SOURCES test_rpc_intake.c LINK cb_rpc PRIVATE PkgConfig::UV)
+cb_test(test_rpc_intake SOURCES test_rpc_intake.c LINK cb_rpc)
 
 # What holds for calls, streams and their end holds through the gate as well.
 foreach(name unary stream shutdown threads)

@@ -5,9 +5,8 @@
 #include <stddef.h>
 #include <string.h>
 
-#include <uv.h>
-
 #include "common/base/cb_limits.h"
+#include "common/rpc/rpc.h"
 #include "common/rpc/rpc_intake.h"
 
 #include <cmocka.h>
@@ -76,13 +75,27 @@ static void a_connection_without_a_stream_neither_waits_nor_blocks(void **state)
 static void a_silent_client_loses_its_turn_and_a_slow_one_does_not(void **state)
 {
     (void)state;
-    do {
-        uv_sleep(20);
+    for (unsigned second = 1; second <= 3; second++) {
         rpc_intake_heard(clients[1]);
+        for (unsigned i = 0; i < CLIENTS; i++) {
+            rpc_intake_waited(clients[i], 1000);
+        }
+        assert_int_equal(give(clients[2], 0), second == 3);
         assert_false(give(clients[3], 0));
-    } while (!give(clients[2], 0));
+    }
     assert_false(give(clients[0], 1));
     assert_false(give(clients[3], 0));
+}
+
+static void only_small_messages_pass_during_a_hold(void **state)
+{
+    (void)state;
+    rpc_hold_older_clients(true);
+    rpc_intake_restart(clients[0]);
+    assert_true(give(clients[0], SMALL));
+    assert_false(give(clients[2], 0));
+    rpc_hold_older_clients(false);
+    assert_true(give(clients[2], 0));
 }
 
 #define UPDATE "\0\0\4\10\0\0\0\0\1\0\0\0\7"
@@ -126,6 +139,7 @@ int main(void)
                                         begin, finish),
         cmocka_unit_test_setup_teardown(a_silent_client_loses_its_turn_and_a_slow_one_does_not,
                                         begin, finish),
+        cmocka_unit_test_setup_teardown(only_small_messages_pass_during_a_hold, begin, finish),
         cmocka_unit_test_setup_teardown(other_frames_pass_whole_wherever_a_read_ends, begin,
                                         finish),
         cmocka_unit_test_setup_teardown(an_update_is_not_released_inside_a_frame, begin, finish),

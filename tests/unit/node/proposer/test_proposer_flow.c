@@ -129,6 +129,33 @@ static void an_older_proxy_is_not_read_while_others_need_its_memory(void **state
     assert_int_equal(desk_last(&b)->allowed_bytes, JOB);
 }
 
+static void overdraw(void)
+{
+    d.store_is_behind = true;
+    put(&a, 1, 0);
+    assert_false(proposer_is_overdrawn(d.p));
+    put(&b, 1, 0);
+    assert_true(proposer_is_overdrawn(d.p));
+}
+
+static void older_proxies_overdraw_until_their_requests_leave(void **state)
+{
+    (void)state;
+    overdraw();
+    desk_close(&d, &a);
+    assert_true(proposer_is_overdrawn(d.p));
+    propose_again();
+    assert_false(proposer_is_overdrawn(d.p));
+}
+
+static void a_former_leader_is_not_overdrawn(void **state)
+{
+    (void)state;
+    overdraw();
+    proposer_role(d.p, false, 4, "");
+    assert_false(proposer_is_overdrawn(d.p));
+}
+
 static void reserve(struct desk_stream *s)
 {
     struct wire_request q = {.number = 2, .command = {.conn = 1, .op = CB_OP_RESERVE}};
@@ -262,6 +289,8 @@ int main(void)
         TEST(an_unused_allowance_passes_to_the_next_session),
         TEST(a_silent_proxy_loses_its_turn),
         TEST(an_older_proxy_is_not_read_while_others_need_its_memory),
+        TEST(older_proxies_overdraw_until_their_requests_leave),
+        TEST(a_former_leader_is_not_overdrawn),
         TEST(a_large_result_waits_until_the_previous_one_is_sent),
         TEST(a_large_peek_waits_until_a_frozen_stream_closes),
         TEST(a_silent_borrower_loses_its_stream_but_not_its_session),
