@@ -462,17 +462,6 @@ static uint64_t memory_limit_of(const struct node_options *o)
     return cb_min(o->memory_limit, process_memory().limit);
 }
 
-static void fit_libraries_to_memory(struct node *n)
-{
-    uint64_t limit = memory_limit_of(n->options);
-    if (limit < CB_FIXED_WINDOW_BELOW_BYTES) {
-        rpc_limit_older_clients(n->rpc, (unsigned)cb_max(limit / CB_MEMORY_PER_TURN_BYTES, 1));
-    }
-    if (limit < CB_TUNE_FOR_SIZE_BELOW_BYTES) {
-        cb_mem_tune_for_size();
-    }
-}
-
 static void start_service(struct node *n)
 {
     const struct service_source source = {
@@ -487,7 +476,7 @@ static void start_service(struct node *n)
     struct cb_buf error = CB_BUF_NULL;
     n->rpc = rpc_create(&n->loop);
     rpc_set_io_threads(n->rpc, (unsigned)n->options->io_threads);
-    fit_libraries_to_memory(n);
+    upkeep_memory_fit_libraries(n->rpc, memory_limit_of(n->options));
     n->dial = service_dial_create(n->rpc, n->clock);
     n->service = service_create(n->rpc, &source);
     if (!service_listen(n->service, n->options->listen_grpc, &error)) {

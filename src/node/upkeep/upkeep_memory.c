@@ -4,6 +4,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/metrics/process.h"
+#include "common/rpc/rpc.h"
 #include "node/loop/loop.h"
 
 /* A release locks the allocator, and a busy node faults the pages in again. So it needs this much
@@ -12,6 +13,16 @@
 #define SPARE_SECONDS 10
 /* Fragmented memory cannot be released: this limits how often that is tried in vain. */
 #define REPEAT_SECONDS 30
+
+void upkeep_memory_fit_libraries(struct rpc *rpc, uint64_t limit)
+{
+    if (limit < CB_FIXED_WINDOW_BELOW_BYTES) {
+        rpc_limit_older_clients(rpc, (unsigned)cb_max(limit / CB_MEMORY_PER_TURN_BYTES, 1));
+    }
+    if (limit < CB_TUNE_FOR_SIZE_BELOW_BYTES) {
+        cb_mem_tune_for_size();
+    }
+}
 
 static void release(void *arg)
 {

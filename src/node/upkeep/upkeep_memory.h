@@ -1,5 +1,5 @@
-/* Returns freed memory to the kernel. malloc keeps freed memory that lies between live blocks, so
- * without this a node would stay at the size of its largest backlog.
+/* Limits the memory that libraries keep. malloc keeps freed memory that lies between live blocks,
+ * so without a release a node would stay at the size of its largest backlog.
  *
  * Owns:     one work item at a time.
  * Threads:  the loop's; the release runs on a worker.
@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct rpc;
 struct uv_loop_s;
 
 /* Zero-initialize. */
@@ -18,6 +19,8 @@ struct upkeep_memory {
     unsigned seconds; /* for which memory has been unused */
 };
 
+/* Sets gRPC and malloc up for the node's memory limit. Call it before a server starts. */
+void upkeep_memory_fit_libraries(struct rpc *rpc, uint64_t limit);
 /* Call once a second with the bytes that the node knows to be in use, and its memory limit. */
 void upkeep_memory_check(struct upkeep_memory *m,
                          struct uv_loop_s *loop,
