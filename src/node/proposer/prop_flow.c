@@ -20,7 +20,7 @@ void proposer_set_session_memory(struct proposer *p, uint64_t bytes)
 
 bool proposer_is_overdrawn(const struct proposer *p)
 {
-    return p->flow.requests.large.lent > p->flow.requests.large.limit;
+    return budget_pool_is_overdrawn(&p->flow.requests);
 }
 
 void prop_flow_divide(struct proposer *p)
