@@ -127,7 +127,7 @@ def released_proxies_wait_for_a_stalled_disk(options):
         for name in c.names:
             slow_disks.slow(c, name, added_s=25)
         futures = start_each(lambda client: put_many(client, 1, 4 * MIB), clients)
-        time.sleep(22)  # the stall
+        time.sleep(22)  # memory must not grow, so no state can be awaited; the fault added 9 MiB every 3 s
         grown = (c.memory(leader)[0] - idle) // MIB
         say(f"the leader has grown by {grown} MiB")
         check(grown < 70, "the leader took jobs that it could not store")
