@@ -134,8 +134,9 @@ record(struct app *a, const struct app_command *c, struct app_reply *r, const ch
     } else if (app_is(r, "OK")) {
         r->stats = record_stats(a, c, text);
     }
-    /* The proxy acknowledges an error text by itself, so that INSERTED confirms nothing. */
-    if ((c->put != NULL && app_is(r, "INSERTED")) || app_is(r, "DELETED")) {
+    /* The proxy acknowledges error texts and early deletes by itself, which confirms nothing. */
+    bool may_be_early = a->sim->options.has_early_delete && a->run != NULL && a->run->id == c->id;
+    if ((c->put != NULL && app_is(r, "INSERTED")) || (app_is(r, "DELETED") && !may_be_early)) {
         sim_apps_session_confirmed(a->proxy, c->sent_ns);
         a->conn->confirmed_ns = c->sent_ns;
     }
