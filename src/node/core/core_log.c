@@ -184,10 +184,13 @@ static uint64_t confirm(void *data)
     return replica_confirm(c->replica);
 }
 
+/* Entries in flight count as changes, because nothing can keep them from being applied. */
 static bool must_wait(void *data)
 {
     const struct core *c = data;
-    return c->is_stopped || core_flush_is_behind(c) || c->handover.reason != HANDOVER_NONE;
+    uint64_t changes = core_flush_uncommitted(c) + proposer_bytes_in_flight(c->proposer);
+    return c->is_stopped || core_flush_is_behind(c) || changes > c->memory.dirty ||
+           c->handover.reason != HANDOVER_NONE;
 }
 
 static uint64_t unstored(void *data)

@@ -402,6 +402,15 @@ static bool fills_an_entry(const struct proposer *p)
     return false;
 }
 
+uint64_t proposer_bytes_in_flight(const struct proposer *p)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < p->n_flights; i++) {
+        bytes += p->flights[i].bytes;
+    }
+    return bytes;
+}
+
 /* Returns the earliest time for the next entry, as prop_pace_next_ns does. */
 static uint64_t allowed_ns(const struct proposer *p, uint64_t now_ns)
 {
@@ -416,10 +425,10 @@ static uint64_t allowed_ns(const struct proposer *p, uint64_t now_ns)
     }
     struct prop_in_flight f = {.count = p->n_flights,
                                .unstored = p->env.unstored(p->env.data),
+                               .bytes = proposer_bytes_in_flight(p),
                                .oldest_ns = p->flights[0].proposed_ns,
                                .newest_ns = p->flights[p->n_flights - 1].proposed_ns};
     for (uint32_t i = 0; i < p->n_flights; i++) {
-        f.bytes += p->flights[i].bytes;
         f.steps += p->flights[i].steps;
     }
     return prop_pace_next_ns(&p->pace, &f, p->is_built || fills_an_entry(p), now_ns);

@@ -201,6 +201,25 @@ static void a_stream_may_be_full_when_they_come(void **state)
     assert_int_equal(r->n_reads, 1);
 }
 
+static void bodies_in_flight_count_as_uncommitted(void **state)
+{
+    static const uint8_t body[CB_JOB_SIZE_MAX];
+    struct core_rig *r = *state;
+    core_set_memory_limit(r->core, 256 * CB_MIB);
+    assert_int_equal(core_memory_budget(r->core)->dirty, 2 * sizeof body);
+    lead(r);
+    unsigned before = r->replica.n_proposed;
+    for (unsigned i = 0; i < CB_ENTRIES_IN_FLIGHT_FULL; i++) {
+        struct wire_request q = {
+            .number = ++r->requests,
+            .command = {.op = CB_OP_PUT, .conn = 1, .ttr = 60, .body = cb_span(body, sizeof body)}};
+        const struct wire_to_node m = {.seq = 2 + i, .requests = &q, .n_requests = 1};
+        assert_true(proposer_stream_message(core_proposer(r->core), r->stream.st, &m));
+        core_turn(r->core);
+    }
+    assert_int_equal(r->replica.n_proposed - before, 2);
+}
+
 static void fetches_are_bounded_in_bytes(void **state)
 {
     struct core_rig *r = *state;
@@ -397,6 +416,7 @@ int main(void)
         TEST(many_are_fetched_at_once),
         TEST(a_long_fetch_is_not_a_stalled_disk),
         TEST(a_stream_may_be_full_when_they_come),
+        TEST(bodies_in_flight_count_as_uncommitted),
         TEST(fetches_are_bounded_in_bytes),
         TEST(what_came_is_kept_within_a_bound),
         TEST(one_that_is_gone_is_gone),
