@@ -259,7 +259,9 @@ static void on_before_sleep(uv_prepare_t *prepare)
     members_turn(n->members);
     core_turn(n->core);
     core_before_sleep(n->core);
-    rpc_hold_older_clients(proposer_is_overdrawn(core_proposer(n->core)));
+    if (n->service != NULL) {
+        service_before_sleep(n->service);
+    }
     keep_anchor(n);
     cb_trace_turn(&n->turn_cpu_ns);
 }
@@ -474,11 +476,11 @@ static void start_service(struct node *n)
         .watch = on_watch,
     };
     struct cb_buf error = CB_BUF_NULL;
+    upkeep_memory_fit_libraries(memory_limit_of(n->options));
     n->rpc = rpc_create(&n->loop);
     rpc_set_io_threads(n->rpc, (unsigned)n->options->io_threads);
-    upkeep_memory_fit_libraries(n->rpc, memory_limit_of(n->options));
     n->dial = service_dial_create(n->rpc, n->clock);
-    n->service = service_create(n->rpc, &source);
+    n->service = service_create(n->rpc, &source, memory_limit_of(n->options));
     if (!service_listen(n->service, n->options->listen_grpc, &error)) {
         cb_die("%.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
     }

@@ -83,6 +83,7 @@ void cb_mem_tune(void)
 void cb_mem_tune_for_size(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, 1 << 20);
+    (void)mallopt(M_TRIM_THRESHOLD, 2 << 20);
 }
 
 void cb_mem_give_back(void)

@@ -202,11 +202,10 @@ static void init_handles(struct rpc *rpc, uv_loop_t *loop)
     rpc->handles_open = 4;
 }
 
-/* With a silent DNS server the library's own resolver takes a minute for what stands in /etc/hosts.
- * Who sets the variable has a reason. */
-static void choose_resolver(void)
+/* A value that the user has set stays. */
+static void set_default(const char *variable, const char *value)
 {
-    if (setenv("GRPC_DNS_RESOLVER", "native", 0) != 0) {
+    if (setenv(variable, value, 0) != 0) {
         cb_die("cannot set an environment variable: %s", strerror(errno));
     }
 }
@@ -223,17 +222,27 @@ static void disable_deadlock_detector(void)
     }
 }
 
+/* With this default on, gRPC ignores GRPC_ARG_TCP_MAX_READ_CHUNK_SIZE. Later versions have no such
+ * switch. */
+void rpc_limit_read_buffers(void)
+{
+    if (CB_GRPC_IS_1_51) {
+        set_default("GRPC_EXPERIMENTS", "-tcp_read_chunks");
+    }
+}
+
 struct rpc *rpc_create(uv_loop_t *loop)
 {
     struct rpc *rpc = cb_calloc(1, sizeof *rpc);
     cb_list_init(&rpc->tickers);
     rpc->stopped.run = on_stopped;
     ignore_sigpipe();
-    choose_resolver();
+    /* With a silent DNS server, gRPC's own resolver takes a minute for a name in /etc/hosts. */
+    set_default("GRPC_DNS_RESOLVER", "native");
 #if CB_GRPC_IS_1_51
     gpr_set_log_function(on_grpc_log);
 #else
-    (void)setenv("GRPC_VERBOSITY", "ERROR", 0); /* or it logs every closed connection */
+    set_default("GRPC_VERBOSITY", "ERROR"); /* or it logs every closed connection */
 #endif
     disable_deadlock_detector();
     grpc_init();

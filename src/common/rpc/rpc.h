@@ -75,6 +75,9 @@ void rpc_set_io_threads(struct rpc *rpc, unsigned count);
 void rpc_limit_older_clients(struct rpc *rpc, unsigned turns);
 /* While this is on, none of those clients can send a large message. It applies to the process. */
 void rpc_hold_older_clients(bool on);
+/* Limits the read buffer of each connection to a server, which otherwise keeps the size of the
+ * client's last burst. Call it before the first rpc_create. Child processes inherit the setting. */
+void rpc_limit_read_buffers(void);
 
 /* Every server and client must have been told to close before. Waits for them, joins the threads
  * and frees `rpc`; then calls `cb`, from the loop. Nothing of this layer runs after that. */

@@ -24,8 +24,10 @@ bool rpc_intake_filter(struct rpc_intake *in, struct cb_span bytes, struct cb_bu
  * message can look the same. */
 uint64_t rpc_intake_credit(struct cb_span bytes);
 
-/* These do nothing for NULL. Each stream holds a reference, and nothing is limited without one. */
+/* Each stream holds a reference, and nothing is limited without one. */
 void rpc_intake_ref(struct rpc_intake *in);
+
+/* These do nothing for NULL. */
 void rpc_intake_unref(struct rpc_intake *in);
 /* Ends the turn, because a stream starts its next receive. */
 void rpc_intake_restart(struct rpc_intake *in);

@@ -1,6 +1,7 @@
 #include "node/service/service.h"
 
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "node/service/service_internal.h"
 
@@ -8,8 +9,12 @@
 /* For answers that are on their way when the node stops. */
 #define CLOSE_GRACE_NS (200 * CB_NS_PER_MS)
 
-struct service *service_create(struct rpc *rpc, const struct service_source *source)
+struct service *
+service_create(struct rpc *rpc, const struct service_source *source, uint64_t memory_limit)
 {
+    if (memory_limit < CB_FIXED_WINDOW_BELOW_BYTES) {
+        rpc_limit_older_clients(rpc, (unsigned)cb_max(memory_limit / CB_MEMORY_PER_TURN_BYTES, 1));
+    }
     struct service *s = cb_calloc(1, sizeof(*s));
     s->source = *source;
     cb_list_init(&s->watchers);
@@ -58,6 +63,11 @@ void service_start(struct service *s)
 void service_set_proposer(struct service *s, struct proposer *p)
 {
     s->proposer = p;
+}
+
+void service_before_sleep(struct service *s)
+{
+    rpc_hold_older_clients(s->proposer != NULL && proposer_is_overdrawn(s->proposer));
 }
 
 void service_set_serving(struct service *s, bool serving)

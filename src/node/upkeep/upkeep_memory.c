@@ -14,11 +14,9 @@
 /* Fragmented memory cannot be released: this limits how often that is tried in vain. */
 #define REPEAT_SECONDS 30
 
-void upkeep_memory_fit_libraries(struct rpc *rpc, uint64_t limit)
+void upkeep_memory_fit_libraries(uint64_t limit)
 {
-    if (limit < CB_FIXED_WINDOW_BELOW_BYTES) {
-        rpc_limit_older_clients(rpc, (unsigned)cb_max(limit / CB_MEMORY_PER_TURN_BYTES, 1));
-    }
+    rpc_limit_read_buffers();
     if (limit < CB_TUNE_FOR_SIZE_BELOW_BYTES) {
         cb_mem_tune_for_size();
     }

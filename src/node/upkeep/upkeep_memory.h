@@ -10,7 +10,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct rpc;
 struct uv_loop_s;
 
 /* Zero-initialize. */
@@ -19,8 +18,8 @@ struct upkeep_memory {
     unsigned seconds; /* for which memory has been unused */
 };
 
-/* Sets gRPC and malloc up for the node's memory limit. Call it before a server starts. */
-void upkeep_memory_fit_libraries(struct rpc *rpc, uint64_t limit);
+/* Sets gRPC and malloc up for the node's memory limit. Call it before rpc_create. */
+void upkeep_memory_fit_libraries(uint64_t limit);
 /* Call once a second with the bytes that the node knows to be in use, and its memory limit. */
 void upkeep_memory_check(struct upkeep_memory *m,
                          struct uv_loop_s *loop,

@@ -15,6 +15,8 @@ PROXIES, FROZEN = 100, 50
 BURST_BYTES = 4 * MIB  # of each proxy; together more than a node's limit
 SIZES = 8000, 60_000, 4 * MIB
 PATIENCE_S = 300
+NODE_FLAGS = "--election-ms", 2000  # on a shared host the proxies can starve the nodes into elections
+PROXY_FLAGS = "-z", 4 * MIB
 
 
 def start_each(work, clients):
@@ -28,16 +30,23 @@ def results(futures):
     return [future.result() for future in futures]
 
 
-def put_through_a_failover(c, clients, size):
+def start_a_burst(c, clients, size):
+    """Returns the futures of the producers, once a quarter of their jobs have arrived."""
     count, leader = BURST_BYTES // size, c.leader()
     goal = c.counter(leader, "jobs") + count * PROXIES // 4
     futures = start_each(lambda client: put_many(client, count, size), clients)
     until("a quarter of the burst", PATIENCE_S, lambda: c.counter(leader, "jobs") >= goal, every=0.1)
     check(c.is_alive(leader), "the leader has exited")
+    return futures
+
+
+def put_through_a_failover(c, clients, size):
+    leader = c.leader()
+    futures = start_a_burst(c, clients, size)
     c.kill(leader)
     c.start(leader)
     ids = [job for batch in results(futures) for job in batch]
-    equal(len(set(ids)), count * PROXIES, "accepted puts")
+    equal(len(set(ids)), BURST_BYTES // size * PROXIES, "accepted puts")
     return ids
 
 
@@ -90,8 +99,24 @@ def bursts(c, sizes):
 
 
 def fleet(options, name, **how):
-    # On a shared host the proxies can starve the nodes into elections.
-    return small_cluster(options, name, "--election-ms", 2000, proxies=PROXIES, proxy_args=("-z", 4 * MIB), **how)
+    return small_cluster(options, name, *NODE_FLAGS, proxies=PROXIES, proxy_args=PROXY_FLAGS, **how)
+
+
+def a_follower_restarts_in_each_burst(options):
+    """One leader takes every burst, so whatever it keeps from them adds up. It also copies its state meanwhile."""
+    with fleet(options, "follower") as c:
+        fill_three_quarters(c)
+        clients = [c.client(name, PATIENCE_S) for name in c.proxies]
+        before, ids = c.counter(c.leader(), "jobs"), set()
+        for _ in range(3):
+            leader, follower = c.leader(), c.followers()[0]
+            futures = start_a_burst(c, clients, 4 * MIB)
+            c.kill(follower)
+            c.start(follower)
+            ids.update(job for batch in results(futures) for job in batch)
+            check(c.is_alive(leader), "the leader has exited")
+        equal(len(ids), 3 * PROXIES, "accepted puts")
+        equal(c.counter(wait_healthy(c, PATIENCE_S), "jobs") - before, len(ids), "new jobs")
 
 
 def without_tls(options):
@@ -115,8 +140,8 @@ def released_proxies(options):
 def released_proxies_wait_for_a_stalled_disk(options):
     """A proxy whose job has arrived falls silent, and then reconnects. Neither may let further jobs in."""
     releases.skip_without()
-    flags = "--election-ms", 2000, "--memory-limit", "256m", "--session-timeout", "120s"
-    with Cluster(options, "stalled", *flags, start=False, proxies=20, proxy_args=("-z", 4 * MIB)) as c:
+    flags = *NODE_FLAGS, "--memory-limit", "256m", "--session-timeout", "120s"
+    with Cluster(options, "stalled", *flags, start=False, proxies=20, proxy_args=PROXY_FLAGS) as c:
         c.bins.update({f"p{i + 1}": releases.programs(options, releases.FOURTH) for i in range(20)})
         slow_disks.make_slowable(c).start_all()
         clients = [c.client(name, PATIENCE_S) for name in c.proxies]
@@ -144,4 +169,5 @@ def released_proxies_wait_for_a_stalled_disk(options):
 
 
 if __name__ == "__main__":
-    testing.main([released_proxies_wait_for_a_stalled_disk, without_tls, with_tls, released_proxies])
+    testing.main([a_follower_restarts_in_each_burst, released_proxies_wait_for_a_stalled_disk, without_tls, with_tls,
+                  released_proxies])
