@@ -278,7 +278,7 @@ static void on_log(void *data, enum proposer_log what, const char *text, uint64_
         return;
     case PROPOSER_LOG_NO_SPACE:
         cb_log(CB_LOG_ERROR, "log.full",
-               "err=\"a majority has no free disk space; requests wait until space is freed\"");
+               "err=\"a majority's log is full; if this lasts, free disk space\"");
         return;
     case PROPOSER_LOG_SPACE_AGAIN:
         cb_log(CB_LOG_INFO, "log.accepts", "msg=\"the log accepts entries again\"");

@@ -10,6 +10,7 @@
 #ifndef CB_NODE_LOG_LOG_DISK_H
 #define CB_NODE_LOG_LOG_DISK_H
 
+#include <stdatomic.h>
 #include <stdint.h>
 
 #include "common/base/cb_buf.h"
@@ -39,8 +40,8 @@ struct log_disk_ops {
     /* The whole file; zeros at its end may be left out. */
     int (*read)(struct log_disk *d, const char *name, struct cb_buf *out);
     /* Of `size` zeros, so that a later write needs no room. Unless `step` is 0, they are written
-     * and synced in pieces of that size, so that a later write changes no metadata either. Appears
-     * under its name durably and whole, or not at all. */
+     * and synced in pieces of that size, so that a later write changes no metadata either;
+     * `needs_file` ends that early. Appears under its name durably and whole, or not at all. */
     int (*create)(
         struct log_disk *d, const char *name, size_t size, size_t step, struct log_file **out);
     int (*open)(struct log_disk *d, const char *name, struct log_file **out, size_t *size);
@@ -67,6 +68,7 @@ struct log_disk {
     const struct log_disk_ops *ops;
     struct histogram write_times; /* until each `write` was durable; only a real disk counts */
     struct recent_mean recent_writes;
+    atomic_bool needs_file; /* set by the log: appends are about to wait for `create` */
 };
 
 #endif

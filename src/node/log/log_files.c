@@ -289,6 +289,8 @@ static struct log_segment *unnamed(const struct log *l)
  * would grow for ever; unless there is none to write to. */
 void log_files_turn(struct log *l)
 {
+    /* Pieces that suit small records take hundreds of syncs, and the next records can be large. */
+    l->disk->needs_file = l->wanted > 0 || log_capacity(l) < l->config.segment_size / 4 * 3;
     if (l->is_busy || l->is_resting) {
         return;
     }

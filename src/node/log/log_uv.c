@@ -184,13 +184,13 @@ op_write_now(struct log_disk *base, struct log_file *f, uint64_t offset, struct 
     return write_synced(f, offset, bytes);
 }
 
-static int fill(struct log_file *f, size_t size, size_t step)
+static int fill(const struct log_disk *d, struct log_file *f, size_t size, size_t step)
 {
     int error = error_of(posix_fallocate(f->fd, 0, (off_t)size));
     size_t most = step > LOG_ZEROS_MAX ? step : LOG_ZEROS_MAX;
     uint8_t *zeros = cb_aligned_malloc(LOG_BLOCK, most);
     memset(zeros, 0, most);
-    for (size_t at = 0; step > 0 && at < size && error == 0; at += step) {
+    for (size_t at = 0; step > 0 && at < size && error == 0 && !d->needs_file; at += step) {
         size_t some = size - at < step ? size - at : step;
         error = write_synced(f, at, cb_span(zeros, some));
     }
@@ -210,7 +210,7 @@ op_create(struct log_disk *base, const char *name, size_t size, size_t step, str
         return error;
     }
     (void)snprintf(unnamed, sizeof unnamed, "/proc/self/fd/%d", f->fd);
-    error = fill(f, size, cb_sync_is_enabled() ? step : 0);
+    error = fill(base, f, size, cb_sync_is_enabled() ? step : 0);
     if (error == 0 && linkat(AT_FDCWD, unnamed, AT_FDCWD, path, AT_SYMLINK_FOLLOW) != 0) {
         error = error_of(errno);
     }

@@ -319,6 +319,77 @@ static void each_log_has_its_own_salt(void **state)
     assert_int_not_equal(first, salt_of_a_new_log());
 }
 
+/* ---- filling a new file ---- */
+
+#define LARGE_SEGMENT CB_MIB
+
+static struct {
+    void (*run)(void *arg);
+    void *arg;
+} held;
+
+static void hold_work(struct log_disk *d, void (*run)(void *), void (*done)(void *), void *arg)
+{
+    (void)d;
+    (void)done;
+    held.run = run;
+    held.arg = arg;
+}
+
+static void never_write(struct log_disk *d, struct log_write *w)
+{
+    (void)d;
+    (void)w;
+}
+
+static uint64_t written_bytes(void)
+{
+    char text[256] = "";
+    FILE *f = fopen("/proc/thread-self/io", "re");
+    if (f == NULL) {
+        skip();
+    }
+    assert_true(fread(text, 1, sizeof text - 1, f) > 0);
+    assert_int_equal(fclose(f), 0);
+    return strtoull(strstr(text, "wchar:") + strlen("wchar:"), NULL, 10);
+}
+
+/* Returns how many zeros go into a spare file that was begun before an entry of that size came. */
+static uint64_t zeros_after_an_entry(size_t size)
+{
+    static const uint8_t body[LARGE_SEGMENT];
+    const struct log_config config = {.segment_size = LARGE_SEGMENT, .failed = on_failed};
+    const struct log_entry entry = {.term = 1, .bytes = cb_span(body, size)};
+    char sentence[LOG_SENTENCE_MAX];
+    struct log_loaded loaded;
+    struct log_op op;
+    make_dir("/tmp");
+    struct log_disk *disk = log_uv_open(NULL, dir);
+    struct log_disk_ops ops = *disk->ops;
+    ops.work = hold_work;
+    ops.write = never_write;
+    disk->ops = &ops;
+    assert_int_equal(log_open(disk, &config, &raft_log, &loaded, sentence), LOG_OK);
+    log_loaded_fini(&loaded);
+    log_start(raft_log);
+    log_append(raft_log, &op, 1, &entry, 1, NULL);
+
+    uint64_t before = written_bytes();
+    held.run(held.arg);
+    uint64_t zeros = written_bytes() - before;
+    log_destroy(raft_log);
+    log_uv_close(disk);
+    assert_true(remove_files() == 2 && rmdir(dir) == 0);
+    return zeros;
+}
+
+static void a_nearly_full_log_does_not_wait_for_zeros(void **state)
+{
+    (void)state;
+    assert_true(zeros_after_an_entry(100) >= LARGE_SEGMENT);
+    assert_true(zeros_after_an_entry(LARGE_SEGMENT / 2) < LOG_BLOCK);
+}
+
 int main(int argc, char **argv)
 {
     seed = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
@@ -332,6 +403,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(in_memory),
         cmocka_unit_test(starts_leave_no_files),
         cmocka_unit_test(each_log_has_its_own_salt),
+        cmocka_unit_test(a_nearly_full_log_does_not_wait_for_zeros),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
