@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Members whose disks go back in time, or vanish, stop without harm, and the tool follows the others."""
 
+import concurrent.futures
 import os
 import re
 import shlex
@@ -8,6 +9,7 @@ import shutil
 
 from cbtest import releases, testing
 from cbtest.cluster import PATIENCE_S, Cluster
+from cbtest.ports import free_address
 from cbtest.repairs import copy_disk
 from cbtest.slow_disks import HUNG, make_slowable, slow
 from cbtest.testing import equal, until
@@ -112,6 +114,21 @@ def a_host_from_before_its_replacement_is_admitted_as_advised(options):
         advised = re.findall("'coolbeans ([^']*)'", c.lines("n1", "fatal")[-1])[-1]
         start_empty()
         c.tool(*shlex.split(advised))
+        c.wait_caught_up("n1")
+
+
+def replace_waits_for_an_empty_node_to_find_the_cluster(options):
+    with Cluster(options, "finding", proxies=0) as c, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        c.stop("n1")
+        c.tool("set-aside", "n1", "--data-dir", c.data["n1"])
+        c.leader()
+        c.start_node("n1", "--cluster", f"{c.members('n1')},n2={free_address()},n3={free_address()}")
+        until("n1 replies", PATIENCE_S, lambda: c.status("n1"))
+        replaced = pool.submit(c.tool, "replace", "n1", c.members("n1"), c.via_nodes)
+        concurrent.futures.wait([replaced], timeout=0.5)  # a refusal would come at once
+        c.kill("n1")
+        c.start("n1")
+        replaced.result()
         c.wait_caught_up("n1")
 
 
@@ -226,4 +243,5 @@ if __name__ == "__main__":
     testing.main([the_first_member_returns_to_before_the_growth, an_old_copy_stays_down,
                   the_tool_ignores_a_retired_host, a_backup_outlives_a_reset, a_node_exits_when_its_data_is_deleted,
                   a_host_from_before_its_replacement_is_admitted_as_advised,
+                  replace_waits_for_an_empty_node_to_find_the_cluster,
                   jobs_of_a_fork_from_before_the_upgrade_are_kept, a_fetched_state_outlives_a_reset_of_the_others])

@@ -14,11 +14,12 @@
 
 /* ---- who is there? ---- */
 
+/* A node that has just started is empty until it has found the cluster, and only then joins. */
 static enum rpc_code identify_patiently(const char *address, struct wire_identify_reply *out)
 {
     uint64_t until_ns = uv_hrtime() + PATIENCE_NS;
     enum rpc_code code = ctl_identify(address, out);
-    while (code != RPC_OK && uv_hrtime() < until_ns) {
+    while ((code != RPC_OK || out->state == WIRE_IDENTIFY_EMPTY) && uv_hrtime() < until_ns) {
         uv_sleep(PAUSE_MS);
         code = ctl_identify(address, out);
     }
