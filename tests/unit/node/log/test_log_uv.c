@@ -347,7 +347,7 @@ static uint64_t written_bytes(void)
     char text[256] = "";
     FILE *f = fopen("/proc/thread-self/io", "re");
     if (f == NULL) {
-        skip();
+        skip(); /* a kernel without I/O accounting cannot count the zeros */
     }
     assert_true(fread(text, 1, sizeof text - 1, f) > 0);
     assert_int_equal(fclose(f), 0);
