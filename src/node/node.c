@@ -476,11 +476,12 @@ static void start_service(struct node *n)
         .watch = on_watch,
     };
     struct cb_buf error = CB_BUF_NULL;
-    upkeep_memory_fit_libraries(memory_limit_of(n->options));
+    uint64_t memory_limit = memory_limit_of(n->options);
+    upkeep_memory_fit_libraries(memory_limit);
     n->rpc = rpc_create(&n->loop);
     rpc_set_io_threads(n->rpc, (unsigned)n->options->io_threads);
     n->dial = service_dial_create(n->rpc, n->clock);
-    n->service = service_create(n->rpc, &source, memory_limit_of(n->options));
+    n->service = service_create(n->rpc, &source, memory_limit);
     if (!service_listen(n->service, n->options->listen_grpc, &error)) {
         cb_die("%.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
     }

@@ -22,8 +22,8 @@ void cb_free(void *p);
 void cb_mem_give_back(void);
 /* Sets the allocator up for a daemon; before there is a second thread. */
 void cb_mem_tune(void);
-/* Returns blocks of 1 MiB and more to the kernel when they are freed. That makes large jobs slower,
- * but they leave no holes in the heap. */
+/* Returns freed blocks of 1 MiB and more to the kernel, and the end of the heap once 2 MiB of it
+ * are free. That makes large jobs slower, but they leave no holes in the heap. */
 void cb_mem_tune_for_size(void);
 
 #endif
