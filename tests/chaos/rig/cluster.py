@@ -25,6 +25,7 @@ OPERATOR_NUMBERS = {"operator": 31}  # a host without daemons, whose view of the
 RESERVE_MIB = 32  # their disks have 512 MiB in all where they can get full
 LOG_LINES = 12
 REPLACE_S, REPLACE_ONCE_S = 180, 30
+COMPACT_S = 120
 
 
 class Rig:
@@ -101,6 +102,9 @@ class Rig:
             except Failed:  # nobody leads just now, or it takes longer; what is done already stays done
                 return False
         until(f"{name} is replaced", REPLACE_S, is_replaced, every=0.5)
+
+    def compact(self):
+        run(self.bin / "coolbeans", "compact", "--nodes", self.grpc(), timeout=COMPACT_S)
 
     # ---- what is there ----
 

@@ -15,6 +15,7 @@ from rig.health import LIMIT_S
 MIB = 1 << 20
 JOB_MAX = 4 * MIB
 MIXED_SIZES = (0, 1, 100, 2100, 4097, 65535, MIB, JOB_MAX)
+TINY_MAX = 100
 BATCH_JOBS = 500
 BATCH_RESERVES = 8  # each takes a commit of its own, so the rest of a batch is only deleted
 FILL_S, REPLY_S, RECOVER_S = 300, 60, 60
@@ -80,6 +81,8 @@ class Flood(Base):
 
     def harm(self, rig):
         self.body = self.rng.randbytes(max(self.sizes))
+        if max(self.sizes) <= TINY_MAX:  # millions of these would fit into the unused pages of earlier floods
+            rig.compact()
         for disk in rig.disks.values():
             disk.fill(self.free_mib * MIB)
         try:
