@@ -238,10 +238,30 @@ bool sim_resets_were_made(const struct sim *s)
     return s->resets != NULL && s->counters.resets > 0;
 }
 
-bool sim_resets_may_undo_members(const struct sim *s)
+/* `n` and the cluster's first member were both reset to before `n` was added. That member is its
+ * own majority again, and nothing on the disk of `n` contradicts it. */
+static bool has_lost_its_admission(const struct sim_node *n)
 {
-    return sim_resets_were_made(s) && !s->resets->keeps_majority &&
-           s->options.first < s->options.nodes;
+    const struct member *members = n->sim->resets->members;
+    if (!members[n->id].is_chosen || !n->is_started) {
+        return false;
+    }
+    struct replica_member list[CB_CLUSTER_NODES_MAX];
+    for (size_t i = replica_members(n->replica, list); i > 0; i--) {
+        if (list[i - 1].id == n->id) {
+            return false;
+        }
+    }
+    const struct member *first = &members[1];
+    return n->sim->options.first == 1 && first->is_chosen &&
+           descends(first->state, members[n->id].state);
+}
+
+bool sim_resets_may_undo_member(const struct sim_node *n)
+{
+    const struct sim *s = n->sim;
+    return sim_resets_were_made(s) && s->options.first < s->options.nodes &&
+           (!s->resets->keeps_majority || has_lost_its_admission(n));
 }
 
 bool sim_resets_term_was_used(const struct sim_node *n)
