@@ -284,6 +284,8 @@ void command_take_result(struct engine_client *c, const struct wire_result *r)
     } else if (client_is_reserve(s->op) && is_stale(c, r)) {
         s->reply.request = reserve_again(c, r);
     } else {
+        /* A job that was confirmed again must not count as undelivered with those behind it. */
+        c->ahead.next = cb_max(c->ahead.next, r->request + 1);
         reply_result(c, s, r);
     }
 }

@@ -268,6 +268,22 @@ static void a_close_reports_every_job_that_was_held_back(void **state)
     assert_int_equal(r->last_position, 3);
 }
 
+static void a_close_does_not_report_a_job_that_was_confirmed_and_delivered(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "reserve\r\nreserve\r\n");
+    rig_sends(r, "#3 c1 RESERVE_AHEAD", "AGAIN");
+    stall(r);
+    reply(r, 2, WIRE_RESERVED);
+    reply(r, 3, WIRE_RESERVED);
+    rig_sends(r, "#5 c1 RESERVE_AGAIN", "CLOSE");
+    reply(r, 4, WIRE_RESERVED);
+    rig_got(r, 0, JOB);
+    rig_gone(r, 0);
+    rig_sends(r, "CONN_ABORT", "CONN_CLOSE");
+    assert_int_equal(r->last_position, 5);
+}
+
 /* ---- handover 4 ---- */
 
 /* Its client has waited in `reserve-with-timeout 10`, as request 2, since 106 s. */
@@ -319,6 +335,7 @@ int main(void)
         TEST(it_gets_a_reply_also_after_a_half_close),
         TEST(a_pipelined_reserve_passes_its_job_to_one_that_lost_its_own),
         TEST(a_close_reports_every_job_that_was_held_back),
+        TEST(a_close_does_not_report_a_job_that_was_confirmed_and_delivered),
         TEST(a_stored_handover_keeps_the_timeout_of_a_reserve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
