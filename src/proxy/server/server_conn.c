@@ -209,11 +209,13 @@ static void on_written(uv_write_t *write, int status)
     server_conn_mark(c);
 }
 
+/* Waits for room with a single byte. libuv does not report how much of a failed write was sent,
+ * and the engine must know which jobs the client can have read. */
 static void write_later(struct server_conn *c, struct cb_buf *out)
 {
-    c->writing = cb_buf_take(out);
-    struct cb_span s = cb_buf_span(&c->writing);
-    uv_buf_t buf = {.base = (char *)c->writing.base + c->writing.start, .len = s.len};
+    cb_buf_append(&c->writing, cb_buf_span(out).ptr, 1);
+    cb_buf_consume(out, 1);
+    uv_buf_t buf = {.base = (char *)c->writing.base + c->writing.start, .len = 1};
     c->write.data = c;
     if (uv_write(&c->write, &c->h.stream, &buf, 1, on_written) != 0) {
         cb_buf_fini(&c->writing);

@@ -1,10 +1,12 @@
 /* A client's TLS. The engine learns of the client only when its handshake has succeeded. */
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/sys/cb_listen.h"
 #include "proxy/server/server_internal.h"
 
 /* Whoever takes longer would hold a descriptor without having shown a certificate. */
 #define HANDSHAKE_PATIENCE_NS (10 * CB_NS_PER_S)
+#define RECORD_MAX (16 * CB_KIB)
 
 void server_tls_begin(struct server_conn *c)
 {
@@ -96,10 +98,11 @@ struct cb_buf *server_tls_output(struct server_conn *c)
         engine_client_wrote(c->client, c->encrypted_len, server_now(c->server));
     }
     struct cb_buf *plain = engine_client_output(c->client);
-    c->encrypted_len = cb_buf_len(plain);
-    tls_stream_write(c->tls, cb_buf_span(plain));
-    cb_buf_clear(plain);
-    if (!c->tls_ended && server_conn_is_done(c)) {
+    /* A client can read a record only when it is complete, so this keeps the count exact. */
+    c->encrypted_len = cb_min(cb_buf_len(plain), RECORD_MAX);
+    tls_stream_write(c->tls, cb_span(cb_buf_span(plain).ptr, c->encrypted_len));
+    cb_buf_consume(plain, c->encrypted_len);
+    if (!c->tls_ended && cb_buf_len(plain) == 0 && server_conn_is_done(c)) {
         c->tls_ended = true;
         server_client_close(NULL, c, true);
         tls_stream_end(c->tls);

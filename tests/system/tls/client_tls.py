@@ -25,9 +25,9 @@ def certificate(folder, name, issuer=None):
     return cert, key
 
 
-def add_tls(proxy, **settings):
+def add_tls(proxy, address=None, **settings):
     proxy.cert, key = certificate(proxy.dir, "server")
-    proxy.tls_address = free_address()
+    proxy.tls_address = address or free_address()
     proxy.configure(listen_tls=proxy.tls_address, client_tls_cert=proxy.cert, client_tls_key=key, **settings)
     proxy.restart()
 
@@ -54,6 +54,26 @@ def jobs_go_through(options):
                 check(client.job_reply("FOUND", ()) == (job, body), "another body")
             equal(client.sock.recv(1), b"", "after quit")
         proxy.end(signal.SIGTERM)
+
+
+def jobs_read_from_a_backlog_count(options):
+    """A unix socket holds few of the jobs, so the proxy has written only a part of its backlog at the close."""
+    with services(options) as (_, proxy):
+        secure, plain = f"unix:{proxy.dir}/secure", f"unix:{proxy.dir}/plain"
+        add_tls(proxy, secure, listen=plain)
+        for kind, worker in (("plain", Client(plain)), ("tls", connect(proxy))):
+            with Client(plain) as producer, worker:
+                producer.use(kind)
+                jobs = [producer.put(b"x" * 10000) for _ in range(100)]
+                worker.watch_only([kind])
+                worker.send(b"reserve\r\n" * len(jobs))
+                while len(worker.buffer) < 410000:  # one large read could take the whole backlog
+                    check(data := worker.sock.recv(4096), "the proxy has closed the connection")
+                    worker.buffer += data
+                read = [worker.job_reply("RESERVED", ())[0] for _ in range(40)]
+                worker.close()
+                until("the close", PATIENCE_S, lambda k=kind: not producer.stats_tube(k)["current-jobs-reserved"])
+                equal([producer.stats_job(job)["reserves"] for job in read], [1] * len(read), f"{kind}: reserves")
 
 
 def only_with_a_certificate(options):
@@ -166,6 +186,6 @@ def a_restart_drains(options):
         connect(proxy, client=newcomer).put(b"was not refused")
 
 
-testing.main([jobs_go_through, only_with_a_certificate, an_issuing_ca_without_its_root,
+testing.main([jobs_go_through, jobs_read_from_a_backlog_count, only_with_a_certificate, an_issuing_ca_without_its_root,
               an_expiry_and_a_renewal_without_a_signal, a_new_certificate, a_revoked_certificate_and_a_removed_ca,
               a_restart_drains])
