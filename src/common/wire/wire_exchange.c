@@ -128,6 +128,7 @@ static const struct wire_field exchange_reply_fields[] = {
     [14] = WIRE_LIST(wire_exchange_reply, unreached, n_unreached, .shares_count = false),
     [15] = WIRE_FIELD(wire_exchange_reply, wall_ns),
     [16] = WIRE_FIELD(wire_exchange_reply, members_index),
+    [17] = WIRE_FIELD(wire_exchange_reply, has_deleted_files),
 };
 static const struct wire_table exchange_reply =
     WIRE_TABLE(exchange_reply, exchange_reply_fields, check_exchange_reply);

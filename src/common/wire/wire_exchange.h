@@ -96,6 +96,7 @@ struct wire_exchange_reply {
     bool keeps_bodies;
     bool is_compacting;
     bool is_certificate_expired;
+    bool has_deleted_files;
     uint64_t unreached[CB_CLUSTER_NODES_MAX];
     uint32_t n_unreached;
     uint64_t wall_ns;

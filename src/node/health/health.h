@@ -30,6 +30,7 @@ struct health_report {
     uint64_t job_memory;    /* budget_memory.jobs */
     bool keeps_bodies;      /* all of them in memory */
     bool is_compacting;     /* or it has claimed the next turn */
+    bool has_deleted_files; /* it could not start again */
     uint32_t level_max;     /* the highest feature level that it supports */
     bool is_certificate_expired;
     bool omits_expiry;                        /* its release does not report that */

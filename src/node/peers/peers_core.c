@@ -14,6 +14,7 @@ void peers_core_tell(const struct core *c, struct wire_exchange_reply *out)
     out->keeps_bodies = w.report.keeps_bodies;
     out->is_compacting = w.report.is_compacting;
     out->is_certificate_expired = w.report.is_certificate_expired;
+    out->has_deleted_files = w.report.has_deleted_files;
     out->wall_ns = w.wall_ns;
     out->clock = (struct wire_clock_reply){
         .cluster = out->who.cluster,
@@ -50,6 +51,7 @@ void peers_core_heard(struct core *c, const struct peer *peer)
                    .is_compacting = m->is_compacting,
                    .level_max = m->who.level_max,
                    .is_certificate_expired = m->is_certificate_expired,
+                   .has_deleted_files = m->has_deleted_files,
                    .omits_expiry = peers_older_omits_expiry(&m->who),
                    .n_unreached = m->n_unreached},
         .n_checkpoints = m->digests.n,
