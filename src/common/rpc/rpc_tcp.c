@@ -2,7 +2,6 @@
 
 #include <linux/tcp.h>
 #include <netinet/in.h>
-#include <stddef.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -18,7 +17,7 @@ bool rpc_tcp_read(int fd, struct rpc_tcp_info *out)
     }
     *out = (struct rpc_tcp_info){
         .is_connected = info.tcpi_state == STATE_ESTABLISHED,
-        .lacks_counters = len <= offsetof(struct tcp_info, tcpi_bytes_received),
+        .lacks_counters = info.tcpi_segs_out == 0 && info.tcpi_segs_in == 0, /* not even a SYN */
         .is_retransmitting = info.tcpi_retransmits > 0,
         .received = info.tcpi_bytes_received,
         .acked = info.tcpi_bytes_acked,

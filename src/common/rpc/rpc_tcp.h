@@ -19,7 +19,7 @@
 
 struct rpc_tcp_info {
     bool is_connected;
-    /* qemu-user reports only the state. The other fields are then 0. */
+    /* qemu-user and gVisor report the state, but leave the counters at 0. */
     bool lacks_counters;
     bool is_retransmitting; /* the other host has not acknowledged data in time */
     uint64_t received;      /* bytes */

@@ -35,11 +35,30 @@ struct pollfd cb_feed_step(const struct cb_feed *f)
     return (struct pollfd){.fd = f->listener, .events = POLLIN};
 }
 
-bool cb_feed_take_address(int fd, char out[static CB_ADDRESS_MAX])
+/* A socket that came from accept or connect has an address at one end at least. */
+static bool is_socket_pair(int fd)
+{
+    struct sockaddr address;
+    socklen_t own = sizeof(address), peer = sizeof(address);
+    return getsockname(fd, &address, &own) == 0 && own == sizeof(sa_family_t) &&
+           getpeername(fd, &address, &peer) == 0 && peer == sizeof(sa_family_t);
+}
+
+/* A client's connection, as inetd passes it, must not be taken for a feed. gVisor reports the
+ * caller as the peer of every socket, so there the kind of socket decides. */
+static bool is_from_parent(int fd)
 {
     struct ucred peer;
     socklen_t len = sizeof(peer);
-    return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid == getppid() &&
-           recv(fd, out, CB_ADDRESS_MAX, MSG_DONTWAIT) == CB_ADDRESS_MAX &&
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0) {
+        return false;
+    }
+    bool is_peer_known = peer.pid != 0 && peer.pid != getpid();
+    return is_peer_known ? peer.pid == getppid() : is_socket_pair(fd);
+}
+
+bool cb_feed_take_address(int fd, char out[static CB_ADDRESS_MAX])
+{
+    return is_from_parent(fd) && recv(fd, out, CB_ADDRESS_MAX, MSG_DONTWAIT) == CB_ADDRESS_MAX &&
            out[CB_ADDRESS_MAX - 1] == '\0';
 }

@@ -11,6 +11,8 @@ foreach(name unary stream shutdown death health slow tls threads pump cork)
 endforeach()
 
 cb_test(test_rpc_intake SOURCES test_rpc_intake.c LINK cb_rpc)
+cb_test(test_rpc_tcp SOURCES test_rpc_tcp.c LINK cb_rpc)
+target_link_options(test_rpc_tcp PRIVATE -Wl,--wrap=getsockopt)
 
 # What holds for calls, streams and their end holds through the gate as well.
 foreach(name unary stream shutdown threads)

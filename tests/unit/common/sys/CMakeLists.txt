@@ -2,3 +2,5 @@ foreach(name addr advice clock config listen log log_stall manual options resolv
   cb_test(test_cb_${name} SOURCES test_cb_${name}.c LINK cb_sys)
 endforeach()
 cb_test(test_cb_parcel SOURCES test_cb_parcel.c LINK cb_sys cb_metrics)
+cb_test(test_cb_feed SOURCES test_cb_feed.c LINK cb_sys)
+target_link_options(test_cb_feed PRIVATE -Wl,--wrap=getsockopt)
