@@ -503,6 +503,7 @@ static void open_directory(struct node *n)
     upkeep_room_prepare(path);
     upkeep_disk_check(path);
     datadir_open(&n->dir, path, n->options->name, wake, &n->durable);
+    upkeep_disk_clean(path);
 }
 
 static void load_identity(struct node *n)

@@ -33,7 +33,7 @@ function(cb_chaos name label timeout)
 endfunction()
 
 cb_add_test(chaos_lossfs chaos 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_lossfs.py
-  ${CMAKE_BINARY_DIR}/chaos/lossfs $<TARGET_FILE:chaos_tmpfile> $<TARGET_FILE:coolbeans-node>)
+  ${CMAKE_BINARY_DIR}/chaos/lossfs $<TARGET_FILE:chaos_tmpfile>)
 cb_add_test(chaos_relay chaos 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_relay.py
   --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 set_tests_properties(chaos_lossfs chaos_relay PROPERTIES RUN_SERIAL ON)

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """lossfs forgets what was not synced, and nothing else.
 
-It has no unnamed files: a node says so and does not start, but with the library that makes them of named ones.
+It has no unnamed files. A library makes them of named ones, for the nodes of releases up to 0.6.0.
 
-usage: test_lossfs.py LOSSFS LIBRARY NODE
+usage: test_lossfs.py LOSSFS LIBRARY
 """
 
 import mmap
@@ -126,7 +126,7 @@ MAKE_UNNAMED = """
 import os, sys
 fd = os.open(sys.argv[1], os.O_TMPFILE | os.O_WRONLY, 0o600)
 os.write(fd, b"hidden")
-os.link(f"/proc/self/fd/{fd}", sys.argv[1] + "/f", src_dir_fd=0, follow_symlinks=True)  # by linkat, as the log does
+os.link(f"/proc/self/fd/{fd}", sys.argv[1] + "/f", src_dir_fd=0, follow_symlinks=True)  # by linkat, as their log does
 """
 
 
@@ -135,12 +135,6 @@ def unnamed_files_come_with_the_library(m):
     assert subprocess.run(make, stderr=subprocess.DEVNULL, check=False).returncode != 0, "lossfs has them itself"
     subprocess.run(make, env={**os.environ, "LD_PRELOAD": sys.argv[2]}, check=True)
     assert m.read("f") == b"hidden" and not list(m.place.glob("tmp-*"))
-
-
-def a_node_does_not_start_without(m):
-    words = [sys.argv[3], "--name", "n1", "--data-dir", str(m.place / "node"), "--cluster", "n1=127.0.0.1:1", "--insecure"]
-    r = subprocess.run(words, stderr=subprocess.PIPE, text=True, timeout=30, check=False)
-    assert r.returncode == 1 and "has no unnamed files" in r.stderr, r.stderr
 
 
 def main():
@@ -153,7 +147,7 @@ def main():
         try:
             for test in (synced_stays_unsynced_goes, a_synced_write_is_on_disk,
                          a_torn_write_keeps_whole_sectors, a_power_failure_is_seen_at_any_moment, truncate_and_rename_hold,
-                         a_hard_link_outlives_the_first_name, unnamed_files_come_with_the_library, a_node_does_not_start_without):
+                         a_hard_link_outlives_the_first_name, unnamed_files_come_with_the_library):
                 test(mount)
                 print(f"ok {test.__name__}", flush=True)
         finally:

@@ -1,5 +1,5 @@
 /* Unnamed files for a file system that has none, as a library to be preloaded: FUSE has no
- * O_TMPFILE, and the log (log_uv.c) makes all its files so.
+ * O_TMPFILE, which releases up to 0.6.0 need for their log.
  *
  * A file gets a name that the log takes for a leftover (and removes at its next start) until it is
  * linked to its own. Only what the log does is done: open in a directory, link by /proc/self/fd. */

@@ -8,6 +8,7 @@ import json
 import random
 
 from cbtest import ROOT
+from cbtest.beanstalk import Client
 from cbtest.history import History
 from cbtest.testing import check, equal, say, until
 
@@ -20,6 +21,7 @@ IMAGE = guest.BUILT / "image.tar"
 HEALTH = {"timeout": "60s", "interval": "40s"}
 CONFINED = "--read-only --cap-drop ALL --security-opt no-new-privileges --memory 256m --pids-limit 64"
 COMPOSE = "docker compose -f compose.yaml -f /tmp/slow.json"
+DOCKER_LOAD = "systemctl start docker; docker load --input image.tar; systemctl stop docker.socket docker containerd"
 NODES = ["n1", "n2", "n3"]
 
 
@@ -116,12 +118,28 @@ def under_podman(net):
 def under_docker(net):
     rng = random.Random(net.seed)
     files = [IMAGE, ROOT / "deploy/container/compose.yaml", guest.tool("docker-compose")]
-    load = "systemctl start docker; docker load --input image.tar; systemctl stop docker.socket docker containerd"
-    with guest.Guest(net, files, load_image=load) as vm:
+    with guest.Guest(net, files, load_image=DOCKER_LOAD) as vm:
         say(vm.must("systemctl start docker; docker --version"))
         one_container(vm, rng, "docker")
         compose(vm, rng)
 
 
+def temporary_on_overlayfs(net):
+    """The recipe for CI keeps its data on the container's own file system, which lacks O_TMPFILE before Linux 6.10."""
+    with guest.Guest(net, [IMAGE], load_image=DOCKER_LOAD) as vm:
+        vm.must("systemctl start docker")
+        vm.must("docker run --detach --name queue --no-healthcheck --publish 11300:11300 coolbeans --temporary")
+        traffic.wait_for_service(CLIENT_ADDRESS)
+        with Client(CLIENT_ADDRESS, PATIENCE_S) as client:
+            job = client.put(b"hello")
+            equal(client.reserve(), (job, b"hello"), "the job")
+            client.delete(job)
+        found = vm.must("docker exec queue find /tmp -name term-vote -exec stat --file-system --format %T {} +")
+        equal(found, "overlayfs", "the file system of the Raft log")
+        say(f"a job has run on overlayfs, under Linux {vm.must('uname -r')}")
+        vm.must("docker stop --time 60 queue")
+        equal(inspect(vm, "docker", "queue")[0]["State"]["ExitCode"], 0, "the exit status")
+
+
 if __name__ == "__main__":
-    guest.main([under_docker, under_podman], needs_image=True)
+    guest.main([under_docker, under_podman, temporary_on_overlayfs], needs_image=True)

@@ -41,7 +41,8 @@ struct log_disk_ops {
     int (*read)(struct log_disk *d, const char *name, struct cb_buf *out);
     /* Of `size` zeros, so that a later write needs no room. Unless `step` is 0, they are written
      * and synced in pieces of that size, so that a later write changes no metadata either;
-     * `needs_file` ends that early. Appears under its name durably and whole, or not at all. */
+     * `needs_file` ends that early. Appears under its name durably and whole, or not at all.
+     * Never replaces a file. */
     int (*create)(
         struct log_disk *d, const char *name, size_t size, size_t step, struct log_file **out);
     int (*open)(struct log_disk *d, const char *name, struct log_file **out, size_t *size);

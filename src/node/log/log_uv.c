@@ -28,15 +28,20 @@
 #include "node/log/log_record.h"
 #include "node/loop/loop.h"
 
+/* A new file has this prefix until it is complete. Readers skip names with a leading dot, so a
+ * release that does not know drafts can start after a crash has left one. */
+#define DRAFT ".new-"
+
 struct disk {
     struct log_disk base;
     uv_loop_t *loop;
     char dir[PATH_MAX];
+    int dir_fd;          /* changes go through this, so they follow a folder that is moved */
     struct log_aio *aio; /* NULL: there is none */
 };
 
 struct log_file {
-    int fd;
+    int fd; /* -1: writes are discarded; see op_create */
     bool is_direct;
 };
 
@@ -113,15 +118,20 @@ static int op_read(struct log_disk *base, const char *name, struct cb_buf *out)
     return error;
 }
 
+/* A running node outlives its files, because it may hold the last copy of the jobs. */
+static int ignore_deletion(const struct disk *d, int error)
+{
+    return error == ENOENT && d->loop != NULL ? 0 : error_of(error);
+}
+
 static int op_sync(struct log_disk *base)
 {
-    int fd = open(of(base)->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) {
-        return errno;
+    int fd = openat(of(base)->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int error = fd >= 0 && cb_sync(fd) == 0 ? 0 : errno;
+    if (fd >= 0) {
+        (void)close(fd);
     }
-    int error = cb_sync(fd) == 0 ? 0 : error_of(errno);
-    (void)close(fd);
-    return error;
+    return ignore_deletion(of(base), error);
 }
 
 /* Returns whether direct writes need larger units than the log's blocks. */
@@ -134,9 +144,9 @@ static bool has_large_sectors(int fd)
 }
 
 /* Past the page cache where the file system can. */
-static int open_file(const char *path, int flags, struct log_file **out)
+static int open_file(const struct disk *d, const char *name, int flags, struct log_file **out)
 {
-    int fd = open(path, flags | O_RDWR | O_CLOEXEC, 0600);
+    int fd = openat(d->dir_fd, name, flags | O_RDWR | O_CLOEXEC, 0600);
     if (fd < 0) {
         return error_of(errno);
     }
@@ -150,13 +160,15 @@ static int open_file(const char *path, int flags, struct log_file **out)
 static void op_close(struct log_disk *base, struct log_file *f)
 {
     (void)base;
-    (void)close(f->fd); /* what counts was synced */
+    if (f->fd >= 0) {
+        (void)close(f->fd); /* what counts was synced */
+    }
     cb_free(f);
 }
 
 static int write_synced(struct log_file *f, uint64_t offset, struct cb_span bytes)
 {
-    while (bytes.len > 0) {
+    while (bytes.len > 0 && f->fd >= 0) {
         /* It only reads. */
         const struct iovec iov = {(void *)(uintptr_t)bytes.ptr, bytes.len};
         ssize_t n = pwritev2(f->fd, &iov, 1, (off_t)offset, cb_sync_is_enabled() ? RWF_DSYNC : 0);
@@ -198,25 +210,48 @@ static int fill(const struct log_disk *d, struct log_file *f, size_t size, size_
     return error != 0 || cb_sync(f->fd) == 0 ? error : error_of(errno);
 }
 
+static int op_rename(struct log_disk *base, const char *from, const char *to)
+{
+    return renameat(of(base)->dir_fd, from, of(base)->dir_fd, to) == 0 ? 0 : error_of(errno);
+}
+
+static int op_remove(struct log_disk *base, const char *name)
+{
+    return unlinkat(of(base)->dir_fd, name, 0) == 0 || errno == ENOENT ? 0 : error_of(errno);
+}
+
+/* Gives a draft its name durably, unless that name exists. Some file systems lack RENAME_NOREPLACE,
+ * and a check is enough because the folder has only one writer. */
+static int publish(struct log_disk *base, const char *draft, const char *name)
+{
+    struct stat st;
+    int error = fstatat(of(base)->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 ? EEXIST : errno;
+    error = error != ENOENT ? error : ignore_deletion(of(base), op_rename(base, draft, name));
+    return error != 0 ? error : op_sync(base);
+}
+
+/* Each name has its own draft, because two threads can create the vote's file and a segment. */
 static int
 op_create(struct log_disk *base, const char *name, size_t size, size_t step, struct log_file **out)
 {
-    const struct disk *d = of(base);
-    char path[PATH_MAX], unnamed[64];
+    char draft[sizeof DRAFT + LOG_NAME_MAX];
     struct log_file *f = NULL;
-    join(path, d, name);
-    int error = open_file(d->dir, O_TMPFILE, &f);
+    (void)snprintf(draft, sizeof draft, DRAFT "%s", name);
+    (void)op_remove(base, draft); /* if a leftover stays, O_EXCL reports it */
+    int error = open_file(of(base), draft, O_CREAT | O_EXCL, &f);
+    if (error != 0 && ignore_deletion(of(base), error) == 0) {
+        /* Only a start reads the log, and no start can read a deleted folder. */
+        *out = cb_memdup(&(struct log_file){.fd = -1}, sizeof **out);
+        return 0;
+    }
     if (error != 0) {
         return error;
     }
-    (void)snprintf(unnamed, sizeof unnamed, "/proc/self/fd/%d", f->fd);
     error = fill(base, f, size, cb_sync_is_enabled() ? step : 0);
-    if (error == 0 && linkat(AT_FDCWD, unnamed, AT_FDCWD, path, AT_SYMLINK_FOLLOW) != 0) {
-        error = error_of(errno);
-    }
-    error = error != 0 ? error : op_sync(base);
+    error = error != 0 ? error : publish(base, draft, name);
     if (error != 0) {
         op_close(base, f);
+        (void)op_remove(base, draft); /* otherwise the next start does */
         return error;
     }
     *out = f;
@@ -225,29 +260,12 @@ op_create(struct log_disk *base, const char *name, size_t size, size_t step, str
 
 static int op_open(struct log_disk *base, const char *name, struct log_file **out, size_t *size)
 {
-    char path[PATH_MAX];
     struct stat st;
-    join(path, of(base), name);
-    int error = open_file(path, 0, out);
+    int error = open_file(of(base), name, 0, out);
     if (error == 0) {
         *size = fstat((*out)->fd, &st) == 0 ? (size_t)st.st_size / LOG_BLOCK * LOG_BLOCK : 0;
     }
     return error;
-}
-
-static int op_rename(struct log_disk *base, const char *from, const char *to)
-{
-    char old[PATH_MAX], new[PATH_MAX];
-    join(old, of(base), from);
-    join(new, of(base), to);
-    return rename(old, new) == 0 ? 0 : error_of(errno);
-}
-
-static int op_remove(struct log_disk *base, const char *name)
-{
-    char path[PATH_MAX];
-    join(path, of(base), name);
-    return unlink(path) == 0 || errno == ENOENT ? 0 : error_of(errno);
 }
 
 static uint64_t op_random(struct log_disk *base)
@@ -441,6 +459,8 @@ struct log_disk *log_uv_open(struct uv_loop_s *loop, const char *dir)
     if (snprintf(d->dir, sizeof d->dir, "%s", dir) >= (int)sizeof d->dir) {
         cb_die("the path %s is too long", dir);
     }
+    d->dir_fd =
+        open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC); /* `list` and `read` report a failure */
     do_not_copy(dir);
     if (loop != NULL && cb_sync_is_enabled()) {
         open_queue(d);
@@ -451,5 +471,22 @@ struct log_disk *log_uv_open(struct uv_loop_s *loop, const char *dir)
 void log_uv_close(struct log_disk *base)
 {
     CB_ASSERT(of(base)->loop == NULL);
+    if (of(base)->dir_fd >= 0) {
+        (void)close(of(base)->dir_fd);
+    }
     cb_free(of(base));
+}
+
+void log_uv_remove_drafts(const char *dir)
+{
+    DIR *d = opendir(dir);
+    if (d == NULL) {
+        return;
+    }
+    for (const struct dirent *e; (e = readdir(d)) != NULL;) {
+        if (strncmp(e->d_name, DRAFT, strlen(DRAFT)) == 0) {
+            (void)unlinkat(dirfd(d), e->d_name, 0); /* a leftover only takes space */
+        }
+    }
+    (void)closedir(d);
 }

@@ -15,5 +15,7 @@ struct uv_loop_s;
 /* `dir` exists. Without a loop only what waits for the disk may be called. */
 struct log_disk *log_uv_open(struct uv_loop_s *loop, const char *dir);
 void log_uv_close(struct log_disk *d);
+/* Removes the unfinished files that a crash has left. No process may be writing that log. */
+void log_uv_remove_drafts(const char *dir);
 
 #endif

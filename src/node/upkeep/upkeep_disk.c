@@ -3,40 +3,81 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_errno.h"
 #include "common/sys/cb_file.h"
+#include "common/sys/cb_log.h"
 #include "node/datadir/datadir.h"
+#include "node/log/log_uv.h"
 #include "node/store/store_lmdb.h"
 
 /* For the first files of the log, the state and the ballast. */
 #define FIRST_ROOM (32 * CB_MIB)
 
-/* An unnamed file; -1: there is none to be had now, on a full disk for example. */
-static int open_unnamed(const char *dir)
+#define USE_LOCAL "put the data directory on a local file system such as ext4, xfs or btrfs"
+
+static const struct file_system {
+    const char *name;
+    uint32_t magic;
+    bool is_remote;
+} unsupported[] = {
+    {"NFS", NFS_SUPER_MAGIC, true},    {"SMB", SMB_SUPER_MAGIC, true},
+    {"SMB", CIFS_SUPER_MAGIC, true},   {"SMB", SMB2_SUPER_MAGIC, true},
+    {"FUSE", FUSE_SUPER_MAGIC, false},
+};
+
+/* Returns NULL if the file system is supported, or `dir` does not exist. */
+static const struct file_system *find_unsupported(const char *dir)
 {
-    int fd = open(dir, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-    if (fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR || errno == EINVAL)) {
-        cb_die("the file system of %s has no unnamed files (O_TMPFILE), which the raft log needs; "
-               "put the data directory on a local file system such as ext4, xfs or btrfs",
-               dir);
+    struct statfs fs;
+    bool exists = statfs(dir, &fs) == 0;
+    for (size_t i = 0; exists && i < sizeof(unsupported) / sizeof(unsupported[0]); i++) {
+        if (unsupported[i].magic == (uint32_t)fs.f_type) {
+            return &unsupported[i];
+        }
     }
-    return fd;
+    return NULL;
 }
 
-/* The log may lie on another file system than the rest. */
-static void check_log(const char *data_dir)
+/* Releases up to 0.6.0 ran wherever the log's folder had O_TMPFILE, so an upgrade must too. */
+static bool suits_earlier_releases(const char *log_dir)
 {
-    char path[PATH_MAX];
-    datadir_path(data_dir, "raft", path);
-    int fd = open_unnamed(access(path, F_OK) == 0 ? path : data_dir);
+    int fd = open(log_dir, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
     if (fd >= 0) {
         (void)close(fd);
+    }
+    return fd >= 0 || (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL);
+}
+
+/* The log and the database can each be on a file system of their own. */
+static void check_file_systems(const char *data_dir, bool is_first_start)
+{
+    char raft[PATH_MAX], state[PATH_MAX];
+    datadir_path(data_dir, "raft", raft);
+    datadir_path(data_dir, "state", state);
+    const char *dirs[] = {access(raft, F_OK) == 0 ? raft : data_dir,
+                          access(state, F_OK) == 0 ? state : data_dir};
+    const struct file_system *previous = NULL;
+    for (size_t i = 0; i < 2; i++) {
+        const struct file_system *fs = find_unsupported(dirs[i]);
+        if (fs == NULL || fs == previous) {
+            continue;
+        }
+        if (fs->is_remote && (is_first_start || !suits_earlier_releases(dirs[0]))) {
+            cb_die("%s is on %s, where locks and memory maps are unreliable; " USE_LOCAL, dirs[i],
+                   fs->name);
+        }
+        cb_log(CB_LOG_WARN, "disk.unsupported",
+               "dir=%s type=%s msg=\"a crash may lose or corrupt this node's data; " USE_LOCAL "\"",
+               dirs[i], fs->name);
+        previous = fs;
     }
 }
 
@@ -51,10 +92,13 @@ static bool is_new(const char *data_dir)
 /* Tried, since what statvfs says is not what quotas and file systems say. */
 static void check_room(const char *data_dir)
 {
-    int fd = open_unnamed(data_dir);
+    char path[PATH_MAX];
+    datadir_path(data_dir, "room.try", path);
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     int code = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)FIRST_ROOM);
     if (fd >= 0) {
-        (void)close(fd); /* and it is gone */
+        (void)close(fd);
+        (void)unlink(path); /* after a crash, upkeep_room_prepare removes it */
     }
     if (code == ENOSPC || code == EDQUOT) {
         cb_die("the disk of %s is full: a new node needs %d MiB there; free disk space, then start "
@@ -72,8 +116,16 @@ void upkeep_disk_check(const char *data_dir)
     if ((errno = cb_file_make_dir(data_dir, 0700)) != 0) {
         cb_die("cannot create the directory %s: %s", data_dir, strerror(errno));
     }
-    check_log(data_dir);
-    if (is_new(data_dir)) {
+    bool is_first_start = is_new(data_dir);
+    check_file_systems(data_dir, is_first_start);
+    if (is_first_start) {
         check_room(data_dir);
     }
+}
+
+void upkeep_disk_clean(const char *data_dir)
+{
+    char path[PATH_MAX];
+    datadir_path(data_dir, "raft", path);
+    log_uv_remove_drafts(path);
 }

@@ -8,5 +8,7 @@
 
 /* Makes the data directory, and looks whether a node can work there. */
 void upkeep_disk_check(const char *data_dir);
+/* Frees the space of unfinished log files, which the start may need. The directory is locked. */
+void upkeep_disk_clean(const char *data_dir);
 
 #endif

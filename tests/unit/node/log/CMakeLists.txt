@@ -11,3 +11,5 @@ cb_test(test_log_salt SOURCES test_log_salt.c ${disk} LINK nd_log cb_sys cb_base
 cb_test(test_log_salvage SOURCES test_log_salvage.c LINK nd_log)
 cb_test(test_log_sectors SOURCES test_log_sectors.c LINK nd_log)
 target_link_options(test_log_sectors PRIVATE -Wl,--wrap=statx,--wrap=fcntl)
+cb_test(test_log_create SOURCES test_log_create.c LINK nd_log)
+target_link_options(test_log_create PRIVATE -Wl,--wrap=fsync)

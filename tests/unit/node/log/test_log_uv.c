@@ -226,6 +226,7 @@ static void live_and_die(uint64_t number, uint64_t us)
 static size_t remove_files(void)
 {
     size_t n = 0;
+    log_uv_remove_drafts(dir);
     DIR *d = opendir(dir);
     assert_non_null(d);
     const struct dirent *e;

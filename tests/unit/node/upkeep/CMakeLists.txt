@@ -1,4 +1,4 @@
-# Its own open and posix_fallocate stand before libc's: a disk that is full, or cannot do all.
+# Its own open, statfs and posix_fallocate stand before libc's: a disk that is full, or cannot do all.
 cb_test(test_upkeep_disk SOURCES test_upkeep_disk.c LINK nd_upkeep nd_store PRIVATE PkgConfig::UV)
 
 cb_test(test_upkeep_anchor SOURCES test_upkeep_anchor.c LINK nd_upkeep PRIVATE PkgConfig::UV)

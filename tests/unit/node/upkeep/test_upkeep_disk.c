@@ -1,9 +1,9 @@
-/* Proves that a node looks at its disk first: it ends with a sentence where there are no unnamed
- * files or, for a first start, too little room, and has left nothing there that another start would
- * take for a node. */
+/* Proves that a node checks its disk first: it exits on NFS and SMB or, at a first start, with too
+ * little space, and leaves nothing that another start would take for a node. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -25,6 +26,8 @@ static char base[] = "/tmp/cb-disk-XXXXXX";
 static char data_dir[64];
 static int tmpfile_error;    /* 0: none */
 static off_t room = 1 << 30; /* for one file */
+static uint32_t data_type, log_type;
+static int exit_status;
 
 /* Before libc's. */
 int open(const char *path, int flags, ...)
@@ -40,6 +43,12 @@ int open(const char *path, int flags, ...)
     return (int)syscall(SYS_openat, AT_FDCWD, path, flags, mode);
 }
 
+int statfs(const char *path, struct statfs *fs)
+{
+    *fs = (struct statfs){.f_type = strstr(path, "/raft") != NULL ? log_type : data_type};
+    return 0;
+}
+
 int posix_fallocate(int fd, off_t at, off_t len)
 {
     (void)fd;
@@ -49,7 +58,8 @@ int posix_fallocate(int fd, off_t at, off_t len)
 static int setup(void **state)
 {
     (void)state;
-    tmpfile_error = 0;
+    tmpfile_error = EOPNOTSUPP;
+    data_type = log_type = OVERLAYFS_SUPER_MAGIC;
     room = 1 << 30;
     memcpy(base, "/tmp/cb-disk-XXXXXX", sizeof(base));
     assert_non_null(mkdtemp(base));
@@ -65,7 +75,7 @@ static int teardown(void **state)
     return system(command);
 }
 
-/* What the process says when it ends with status 1; "": it goes on. */
+/* Returns what the check logs, and sets exit_status. */
 static const char *check_disk(void)
 {
     static char said[1024];
@@ -85,8 +95,15 @@ static const char *check_disk(void)
     said[len < 0 ? 0 : len] = '\0';
     assert_int_equal(close(out[0]), 0);
     assert_true(WIFEXITED(status));
-    assert_int_equal(WEXITSTATUS(status), said[0] == '\0' ? 0 : 1);
+    exit_status = WEXITSTATUS(status);
+    assert_true(exit_status == 0 || said[0] != '\0');
     return said;
+}
+
+static void expect(int status, const char *word)
+{
+    assert_non_null(strstr(check_disk(), word));
+    assert_int_equal(exit_status, status);
 }
 
 static void assert_empty(void)
@@ -118,25 +135,48 @@ static void goes_on_where_all_is_there(void **state)
     assert_empty();
 }
 
-static void refuses_a_file_system_without_unnamed_files(void **state)
+static void refuses_network_file_systems(void **state)
 {
     (void)state;
-    tmpfile_error = EOPNOTSUPP;
-    assert_non_null(strstr(check_disk(), "O_TMPFILE"));
+    const uint32_t types[] = {NFS_SUPER_MAGIC, SMB_SUPER_MAGIC, CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC};
+    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
+        data_type = types[i];
+        expect(1, i == 0 ? "NFS" : "SMB");
+    }
     assert_empty();
     assert_int_equal(rmdir(data_dir), 0);
     make_node(); /* whose directory was moved there */
-    assert_non_null(strstr(check_disk(), "O_TMPFILE"));
+    expect(1, "SMB");
+}
+
+static void only_warns_where_an_earlier_release_ran(void **state)
+{
+    (void)state;
+    char raft[80];
+    make_node();
+    (void)snprintf(raft, sizeof(raft), "%s/raft", data_dir);
+    assert_int_equal(mkdir(raft, 0700), 0);
+    log_type = NFS_SUPER_MAGIC;
+    expect(1, raft);
+    log_type = EXT4_SUPER_MAGIC;
+    data_type = NFS_SUPER_MAGIC;
+    tmpfile_error = ENOSPC; /* supported, whatever the file system of this test */
+    expect(0, "disk.unsupported");
+}
+
+static void warns_on_fuse(void **state)
+{
+    (void)state;
+    data_type = FUSE_SUPER_MAGIC;
+    expect(0, "disk.unsupported");
 }
 
 static void refuses_a_full_disk_at_the_first_start_alone(void **state)
 {
     (void)state;
     room = 1 << 20;
-    assert_non_null(strstr(check_disk(), "is full"));
+    expect(1, "is full");
     assert_empty();
-    tmpfile_error = ENOSPC;
-    assert_non_null(strstr(check_disk(), "is full"));
     assert_int_equal(rmdir(data_dir), 0);
     make_node(); /* it waits for room, or has a ballast */
     assert_string_equal(check_disk(), "");
@@ -146,8 +186,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(goes_on_where_all_is_there, setup, teardown),
-        cmocka_unit_test_setup_teardown(refuses_a_file_system_without_unnamed_files, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(refuses_network_file_systems, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_warns_where_an_earlier_release_ran, setup, teardown),
+        cmocka_unit_test_setup_teardown(warns_on_fuse, setup, teardown),
         cmocka_unit_test_setup_teardown(refuses_a_full_disk_at_the_first_start_alone, setup,
                                         teardown),
     };
