@@ -298,6 +298,7 @@ static void on_upkeep(uv_timer_t *timer)
     uint64_t now_s = cb_clock_wall_ns(n->clock) / CB_NS_PER_S;
     tls_poll(n->tls);
     core_set_certificate_expired(n->core, n->tls != NULL && tls_expires_s(n->tls) < now_s);
+    core_check_files(n->core, store_lmdb_is_deleted(n->dir.store));
     core_set_memory_limit(n->core, process_memory().limit);
     uint64_t in_use = core_memory_in_use(n->core) + history_memory_bytes(n->history);
     upkeep_memory_check(&n->memory, &n->loop, in_use, core_memory_budget(n->core)->total);

@@ -75,3 +75,13 @@ int cb_file_replace(const char *path, struct cb_span content)
     cb_buf_fini(&name);
     return err != 0 ? err : cb_file_sync_name(path);
 }
+
+bool cb_file_is_deleted(const char *path, int fd)
+{
+    struct stat named, opened;
+    if (stat(path, &named) != 0) {
+        return errno == ENOENT || errno == ENOTDIR;
+    }
+    return fd >= 0 && fstat(fd, &opened) == 0 &&
+           (named.st_dev != opened.st_dev || named.st_ino != opened.st_ino);
+}

@@ -24,5 +24,8 @@ CB_MUST_USE int cb_file_sync(const char *path);
 CB_MUST_USE int cb_file_sync_name(const char *path);
 /* Creates a directory durably, unless the path exists. Returns 0 or the error. */
 CB_MUST_USE int cb_file_make_dir(const char *path, mode_t mode);
+/* Returns true if `path` does not exist, or is not the file that is open as `fd`. With an `fd` of
+ * -1, any file will do. Other errors prove nothing, and return false. */
+bool cb_file_is_deleted(const char *path, int fd);
 
 #endif

@@ -245,6 +245,10 @@ bool core_schedules_lack_time(struct core *c);
 /* Brings the health table up to date, and returns it. After core_set_replica. */
 struct health_table *core_health(struct core *c);
 void core_set_certificate_expired(struct core *c, bool is_expired);
+/* Records whether files of the store or the log are gone, and logs a change. Writes to deleted
+ * files succeed, so nothing else would notice before the next start. */
+void core_check_files(struct core *c, bool is_store_deleted);
+bool core_has_deleted_files(const struct core *c);
 /* As handover_begin. */
 bool core_hand_over(struct core *c, enum handover_reason reason, uint64_t target);
 

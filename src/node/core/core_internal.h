@@ -117,6 +117,7 @@ struct core {
     struct health_table health;
     struct handover handover;
     bool is_certificate_expired;
+    bool has_deleted_files;
     uint64_t lacks_memory;      /* id of the voter for which puts are refused; 0: none */
     uint64_t clients_when_full; /* for budget_limit_kept */
     struct core_stall stall;

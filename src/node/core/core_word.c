@@ -25,6 +25,7 @@ static struct health_report own_report(const struct core *c)
                                   .job_memory = c->memory.jobs,
                                   .keeps_bodies = c->memory.body_cache == 0,
                                   .is_compacting = c->compaction.phase != CORE_COMPACTION_IDLE,
+                                  .has_deleted_files = c->has_deleted_files,
                                   .level_max = c->config.level_max,
                                   .is_certificate_expired = c->is_certificate_expired};
 }
@@ -32,6 +33,26 @@ static struct health_report own_report(const struct core *c)
 void core_set_certificate_expired(struct core *c, bool is_expired)
 {
     c->is_certificate_expired = is_expired;
+}
+
+void core_check_files(struct core *c, bool is_store_deleted)
+{
+    bool has_deleted_files =
+        is_store_deleted || (c->replica != NULL && replica_has_deleted_files(c->replica));
+    if (has_deleted_files && !c->has_deleted_files) {
+        cb_log(CB_LOG_ERROR, "disk.files_deleted",
+               "dir=%s err=\"the database, identity or Raft log was deleted or moved; keep this "
+               "node running, and take a backup now: coolbeans backup FILE\"",
+               c->config.data_dir);
+    } else if (!has_deleted_files && c->has_deleted_files) {
+        cb_log(CB_LOG_INFO, "disk.files_complete", "dir=%s", c->config.data_dir);
+    }
+    c->has_deleted_files = has_deleted_files;
+}
+
+bool core_has_deleted_files(const struct core *c)
+{
+    return c->has_deleted_files;
 }
 
 struct health_table *core_health(struct core *c)

@@ -103,26 +103,20 @@ void datadir_path(const char *path, const char *name, char out[static PATH_MAX])
     }
 }
 
-static uint64_t free_in(const struct datadir *d, const char *name, bool must_exist)
+static uint64_t free_in(const struct datadir *d, const char *name)
 {
     char path[PATH_MAX];
     struct statvfs s;
     datadir_path(d->path, name, path);
-    if (statvfs(path, &s) == 0) {
-        return (uint64_t)s.f_bavail * s.f_frsize;
-    }
-    /* Writes to deleted files succeed, so the node would acknowledge jobs that no restart finds. */
-    if (errno == ENOENT && must_exist) {
-        cb_die("%s was deleted or moved while the node was running; put it back, or see "
-               "RECOVERY.md#a-member-has-lost-its-data",
-               path);
-    }
-    return DATADIR_UNKNOWN;
+    /* Deleted files still fill the disk. */
+    bool is_known = statvfs(path, &s) == 0 ||
+                    (errno == ENOENT && fstatvfs(store_lmdb_dir_fd(d->store), &s) == 0);
+    return is_known ? (uint64_t)s.f_bavail * s.f_frsize : DATADIR_UNKNOWN;
 }
 
 uint64_t datadir_free(const struct datadir *d)
 {
-    return cb_min(free_in(d, "state", true), free_in(d, "raft", false));
+    return cb_min(free_in(d, "state"), free_in(d, "raft"));
 }
 
 uint64_t datadir_map_free(const struct datadir *d)

@@ -143,11 +143,19 @@ is_degraded(const struct health_table *t, const struct health_row *row, struct c
                                    other->progress.name));
 }
 
+/* Such a member can still lead, because workers and a backup must reach the last copy. */
+static bool has_deleted_files(const struct health_row *row, struct cb_buf *out)
+{
+    return row->report.has_deleted_files &&
+           FAULT(out,
+                 "its files were deleted or moved, so it may not start again: take a backup now");
+}
+
 struct health_verdict health_verdict(const struct health_table *t, const struct health_row *row)
 {
     bool can_lead = !has_failed(t, row, "", "", NULL);
     return (struct health_verdict){
-        .is_healthy = can_lead && !is_degraded(t, row, NULL),
+        .is_healthy = can_lead && !has_deleted_files(row, NULL) && !is_degraded(t, row, NULL),
         /* A member that proxies cannot reach still stores entries. */
         .can_store = row->space.is_known && !is_low(row) &&
                      t->now_ns - row->space.stored_ns < NOT_STORING_NS,
@@ -161,7 +169,8 @@ void health_describe(const struct health_table *t,
                      const char *raft,
                      struct cb_buf *out)
 {
-    (void)(has_failed(t, row, grpc, raft, out) || is_degraded(t, row, out));
+    (void)(has_failed(t, row, grpc, raft, out) || has_deleted_files(row, out) ||
+           is_degraded(t, row, out));
 }
 
 unsigned health_fault_tolerance(const struct health_table *t)

@@ -31,6 +31,7 @@
 
 struct log;
 struct log_disk;
+struct log_file;
 
 struct log_config {
     size_t segment_size; /* of a file, a multiple of LOG_BLOCK; 0: CB_RAFT_SEGMENT_SIZE */
@@ -123,6 +124,9 @@ const struct log_base *log_get_base(const struct log *l);
 size_t log_capacity(const struct log *l);
 /* Returns the size of all log files, including spares and a file being created. Does no I/O. */
 uint64_t log_disk_bytes(const struct log *l);
+/* Returns true if a file that the log uses, or the vote's, was deleted, moved or replaced. The log
+ * continues without it. `vote` is NULL until a vote is stored. */
+bool log_has_deleted_files(const struct log *l, const struct log_file *vote);
 /* Of a file, as it was configured. */
 size_t log_segment_size(const struct log *l);
 /* Something waits, and the disk is full. */

@@ -62,6 +62,9 @@ struct log_disk_ops {
     uint64_t (*random)(struct log_disk *d);
     /* Appends why access to `name` was denied, and the command that fixes it. May be NULL. */
     void (*explain_denial)(struct log_disk *d, const char *name, struct cb_buf *out);
+    /* Returns true if a start would not find that file, which is open as `f` unless that is NULL.
+     * Called on the loop. Only log_has_deleted_files needs it. */
+    bool (*is_deleted)(struct log_disk *d, const char *name, const struct log_file *f);
 };
 
 /* Lies at the beginning of what implements it. */

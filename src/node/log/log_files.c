@@ -16,6 +16,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "node/log/log_vote.h"
 
 /* As many are kept ready; more only when they have been used before. */
 #define SPARES_MIN 2
@@ -66,6 +67,25 @@ uint64_t log_disk_bytes(const struct log *l)
     bool is_growing = l->is_busy && l->chore.kind == LOG_PREPARE;
     return bytes_of(&l->segments) + bytes_of(&l->spares) +
            (is_growing ? l->chore.segment->size : 0);
+}
+
+static bool is_any_deleted(const struct log *l, const struct cb_list *segments)
+{
+    CB_LIST_FOREACH(it, segments)
+    {
+        const struct log_segment *s = segment_of(it);
+        bool is_changing = l->is_busy && l->chore.segment == s;
+        if (!is_changing && l->disk->ops->is_deleted(l->disk, s->name, s->file)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool log_has_deleted_files(const struct log *l, const struct log_file *vote)
+{
+    return (vote != NULL && l->disk->ops->is_deleted(l->disk, LOG_VOTE_FILE, vote)) ||
+           is_any_deleted(l, &l->segments) || is_any_deleted(l, &l->spares);
 }
 
 /* ---- on the other thread ---- */
@@ -191,12 +211,17 @@ static void take_failure(struct log *l, const struct log_chore *c)
         }
         return;
     }
-    l->is_resting = true;
-    l->disk->ops->after(l->disk, REST_MS, rest_is_over, l);
     if (c->is_renamed) {
         memcpy(c->segment->name, c->name, sizeof c->name);
     }
     c->segment->is_reusable &= c->kind != LOG_REUSE;
+    /* Retries for a deleted file would only delay the next files. */
+    if (c->error == ENOENT && c->kind != LOG_REMOVE) {
+        c->segment->is_named = true;
+        return;
+    }
+    l->is_resting = true;
+    l->disk->ops->after(l->disk, REST_MS, rest_is_over, l);
     cb_log(CB_LOG_WARN, "raft.file-kept", "file=%s err=\"%s\"", c->segment->name,
            strerror(c->error));
 }

@@ -20,6 +20,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_file.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
 #include "common/sys/cb_sync.h"
@@ -268,6 +269,13 @@ static int op_open(struct log_disk *base, const char *name, struct log_file **ou
     return error;
 }
 
+static bool op_is_deleted(struct log_disk *base, const char *name, const struct log_file *f)
+{
+    char path[PATH_MAX];
+    join(path, of(base), name);
+    return (f != NULL && f->fd < 0) || cb_file_is_deleted(path, f != NULL ? f->fd : -1);
+}
+
 static uint64_t op_random(struct log_disk *base)
 {
     (void)base;
@@ -452,6 +460,7 @@ struct log_disk *log_uv_open(struct uv_loop_s *loop, const char *dir)
         .work = op_work,
         .random = op_random,
         .explain_denial = op_explain_denial,
+        .is_deleted = op_is_deleted,
     };
     struct disk *d = cb_calloc(1, sizeof *d);
     d->base.ops = &ops;

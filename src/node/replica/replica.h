@@ -249,6 +249,8 @@ void replica_limit_extended_log(struct replica *r, uint64_t memory_bytes, uint64
 uint64_t replica_log_bytes(const struct replica *r);
 /* Returns the size of the log's files. */
 uint64_t replica_log_file_bytes(const struct replica *r);
+/* As log_has_deleted_files. After a successful start. */
+bool replica_has_deleted_files(const struct replica *r);
 /* Returns true if the log has grown by a third of replica_config.log_bytes while a snapshot waits
  * for the disk, or if its files have grown by `pinned_disk_bytes` more than that. A leader then
  * proposes nothing and a follower acknowledges nothing. */

@@ -151,6 +151,11 @@ void replica_disk_end(struct replica_write *w)
     cb_list_remove(&w->link);
 }
 
+bool replica_has_deleted_files(const struct replica *r)
+{
+    return log_has_deleted_files(r->log, r->vote.file);
+}
+
 uint64_t replica_log_file_bytes(const struct replica *r)
 {
     return r->log != NULL ? log_disk_bytes(r->log) : 0;

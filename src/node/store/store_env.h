@@ -64,6 +64,8 @@ void store_env_set_path(struct store_env *e, const char *path);
  * free them. Returns false, and leaves it open, while a transaction is open or something that
  * the reopening needs is missing. */
 bool store_env_trim(struct store_env *e);
+/* Returns true if its path no longer leads to the open database. */
+bool store_env_is_deleted(struct store_env *e);
 
 CB_MUST_USE enum store_result
 store_env_meta(struct store_env *e, struct store_meta *out, struct store_error *err);

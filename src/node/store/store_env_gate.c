@@ -6,10 +6,13 @@
  * and the state is that of the commit before. So whoever gets that opens the database anew, when
  * all others have left. Walks are over then: their transactions were of the old environment. */
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/sys/cb_errno.h"
+#include "common/sys/cb_file.h"
 #include "node/store/store_env_internal.h"
 
 /* LMDB needs three. The rest is for other threads, which open files and accept connections. */
@@ -97,10 +100,27 @@ static bool has_spare_descriptors(const char *path)
     return n == SPARE_DESCRIPTORS;
 }
 
+static bool is_deleted(const struct store_env *e)
+{
+    char file[PATH_MAX];
+    int fd = -1;
+    (void)snprintf(file, sizeof(file), "%s/data.mdb", e->path); /* it fitted at the open */
+    (void)mdb_env_get_fd(e->env, &fd);
+    return cb_file_is_deleted(file, fd);
+}
+
+bool store_env_is_deleted(struct store_env *e)
+{
+    (void)store_env_enter(e);
+    bool result = is_deleted(e);
+    store_env_leave(e);
+    return result;
+}
+
 /* A failure after the close is fatal, so everything that can be missing is checked before it. */
 static bool can_reopen(const struct store_env *e)
 {
-    return store_locks_restore(&e->locks) == 0 && store_locks_exist(&e->locks) &&
+    return !is_deleted(e) && store_locks_restore(&e->locks) == 0 && store_locks_exist(&e->locks) &&
            faccessat(e->locks.dir_fd, "data.mdb", R_OK | W_OK, 0) == 0 &&
            has_spare_descriptors(e->path);
 }

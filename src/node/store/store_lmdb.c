@@ -77,6 +77,22 @@ void store_lmdb_space(struct store *base, struct store_lmdb_space *out)
     lmdb_unlock(s);
 }
 
+bool store_lmdb_is_deleted(struct store *base)
+{
+    struct lmdb_store *s = lmdb_of(base);
+    /* A swap renames the database, and can wait for the disk. */
+    if (pthread_mutex_trylock(&s->swap_mu) == 0) {
+        s->is_deleted = store_env_is_deleted(s->env) || !store_dir_has(&s->dir, "identity");
+        (void)pthread_mutex_unlock(&s->swap_mu);
+    }
+    return s->is_deleted;
+}
+
+int store_lmdb_dir_fd(struct store *base)
+{
+    return lmdb_of(base)->dir.fd;
+}
+
 static void lmdb_usage(struct store *base, struct store_usage *out)
 {
     struct lmdb_store *s = lmdb_of(base);

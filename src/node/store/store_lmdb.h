@@ -64,5 +64,10 @@ struct store_lmdb_space {
 /* As it was a second ago, or after the last commit when little is left. `s` was opened by
  * store_lmdb_open. Any thread; does not wait for the disk. */
 void store_lmdb_space(struct store *s, struct store_lmdb_space *out);
+/* Returns true if the database or the identity was deleted or moved. Commits, reads and copies
+ * still work. For one thread only. */
+bool store_lmdb_is_deleted(struct store *s);
+/* Returns a borrowed descriptor of the directory, which outlives its name. */
+int store_lmdb_dir_fd(struct store *s);
 
 #endif

@@ -34,6 +34,7 @@ struct lmdb_store {
     uint64_t trim_ms; /* the writer's: when to free what a large commit left; 0: nothing is left */
     /* Held, across I/O, to replace `env` or to keep it from being replaced. Taken before `mu`. */
     pthread_mutex_t swap_mu;
+    bool is_deleted;              /* the last result of store_lmdb_is_deleted */
     struct lmdb_filling *filling; /* an incoming state that is not whole; NULL: none. Its callers
                                    * take turns (store.h), so nothing guards it */
 

@@ -340,6 +340,9 @@ enum store_result lmdb_replace_env(struct lmdb_store *s,
 {
     struct store_env_room room;
     enum store_result result = store_adopt(&s->dir, name, err);
+    if (result != STORE_OK && err->code == ENOENT) {
+        return result; /* files were deleted, so the open database may be the last copy */
+    }
     if (result != STORE_OK && err->code != EIO && store_dir_has(&s->dir, STORE_DB) &&
         store_dir_has(&s->dir, name)) {
         return result; /* nothing was renamed, for example because the database is a mount point */

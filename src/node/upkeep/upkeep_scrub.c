@@ -133,7 +133,9 @@ static bool scrub_store(struct upkeep_scrub *s, struct store_scrub *c, bool *is_
         uint64_t begun_ns = uv_hrtime();
         enum store_result result =
             store_scrub_step(c, step / part_now(s) + 1, &read, is_pass, &err);
-        if (result == STORE_DENIED || (result == STORE_IO && cb_errno_is_shortage(err.code))) {
+        /* Some file systems cannot open a deleted database again. */
+        if (result == STORE_DENIED ||
+            (result == STORE_IO && (cb_errno_is_shortage(err.code) || err.code == ENOENT))) {
             cb_log(CB_LOG_WARN, "scrub.postponed", "err=\"%s\"", err.text);
             if (!wait_for(s, REST_NS)) {
                 return false;

@@ -49,6 +49,7 @@ static struct doctor_member member_of(const struct ctl_member *m)
         COUNTER(certificate_expires_s),
         COUNTER(certificate_renew_by_s),
         COUNTER(scrub_damaged_segments),
+        COUNTER(files_deleted),
         COUNTER(replaced_bytes),
         COUNTER(remembered_puts),
         COUNTER(remembered_puts_limit),

@@ -25,6 +25,7 @@ struct doctor_member {
     uint64_t body_cache;
     uint64_t certificate_expires_s, certificate_renew_by_s;
     uint64_t scrub_damaged_segments;
+    uint64_t files_deleted;
     uint64_t replaced_bytes;
     uint64_t remembered_puts;
     uint64_t remembered_puts_limit; /* 0: a release up to 0.3.0, which has CB_RESENDS_MAX */

@@ -446,6 +446,8 @@ judge_member(const struct visit *v, const struct ctl_member *m, const struct doc
     }
     if (m->tls_error[0] != '\0') {
         found(v, &check_tls_handshake, "%s", m->tls_error);
+    } else if (m->alive && d->files_deleted != 0) { /* any other advice could be a restart */
+        found(v, &check_files_deleted, "its database, identity or Raft log was deleted or moved");
     } else if (m->alive || m->is_member || v->leader != NULL) { /* else it is just an address */
         judge_standing(v, m);
     }

@@ -82,6 +82,7 @@ static void each_failure_has_its_verdict(void **state)
     EXPECT(miss(2, HEALTH_REPLY_NONE, ""), "", true);
     EXPECT(miss(3, HEALTH_REPLY_NONE, ""), "gRPC", false);
     EXPECT(b->space.wanted = 1, "--reserve-space", true);
+    EXPECT(b->report.has_deleted_files = true, "backup", true);
     EXPECT(apart(HEALTH_SURE_NS, 0), "elect", true);
     EXPECT(apart(HEALTH_SURE_NS - 1, 0), "", true);
     EXPECT(apart(HEALTH_SURE_NS, 7), "", true); /* member 3 has just restarted */

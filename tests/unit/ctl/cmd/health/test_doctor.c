@@ -191,6 +191,7 @@ static void resources_on_both_sides_of_their_bounds(void **state)
         {{.log_writes = 100, .log_write_mean_us = 90000, .log_write_recent_us = 1000}, ""},
         {{.log_writes = 3, .log_write_recent_us = 90000}, ""},
         {{.scrub_damaged_segments = 1}, "n2 disk_damaged"},
+        {{.files_deleted = 1}, "n2 files_deleted"},
         {{.replaced_bytes = 1}, "n2 database_kept"},
         {{.descriptors = 80, .descriptors_limit = 100}, "n2 descriptors"},
         {{.descriptors = 79, .descriptors_limit = 100}, ""},
