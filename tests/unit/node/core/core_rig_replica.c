@@ -93,6 +93,12 @@ uint64_t replica_log_bytes(const struct replica *r)
     return 0;
 }
 
+bool replica_has_deleted_files(const struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
 uint64_t replica_log_file_bytes(const struct replica *r)
 {
     (void)r;
