@@ -146,13 +146,20 @@ def until_the_log_has_room(rig, node):
     until("files for the log", 10, lambda: len(list((rig.disks[node].data / "raft").glob("open-*"))) >= 3)
 
 
+def kill_without_leftovers(rig, node):
+    """A start removes an unfinished log file, and the disk would then not be full."""
+    rig.kill(node)
+    for file in rig.disks[node].data.glob("raft/.new-*"):
+        file.unlink()
+
+
 def start_on_a_full_disk(options):
     with Cluster(options, "start", disks=True, proxy_args=("-z", 1 << 20)) as rig:
         c = rig.client()
         node = rig.followers()[0]
         ballast = rig.disks[node].data / "ballast"
         until("the ballast", 5, ballast.exists)
-        rig.kill(node)
+        kill_without_leftovers(rig, node)
         for file in (rig.disks[node].data / "raft").glob("open-*"):
             if not any(file.read_bytes()):
                 file.unlink()  # the log has used them up: what the ballast leaves is all
@@ -165,7 +172,7 @@ def start_on_a_full_disk(options):
         check("the ballast file is released" in rig.log(node), "no word of the ballast in the log")
 
         say("without a ballast")
-        rig.kill(node)
+        kill_without_leftovers(rig, node)
         ballast.unlink(missing_ok=True)
         rig.disks[node].fill()
         rig.start(node)
