@@ -8,6 +8,7 @@
 
 struct search {
     const struct cb_policies *before, *after;
+    enum history_loss cause;
     uint64_t now_ms;
     uint64_t shortest_ms; /* of the values that become shorter; UINT64_MAX: none does */
     bool is_found;
@@ -20,11 +21,26 @@ static uint64_t keep_ms(const struct cb_policies *set, struct cb_span name)
     return keep != NULL ? keep->n * 1000 : 0;
 }
 
-/* Returns the new `keep` of a tube or a pattern if it is shorter, and otherwise UINT64_MAX. */
+static enum history_loss cause_for(const struct search *s, struct cb_span name)
+{
+    const struct cb_policy *now = cb_policies_match(s->after, name);
+    while (now != NULL && !now->values[CB_POLICY_KEEP].is_set) {
+        now = now->parent;
+    }
+    if (now == NULL) {
+        return HISTORY_LOSS_REMOVED;
+    }
+    const struct cb_policy *was = cb_policies_find(s->before, now->pattern);
+    bool is_unchanged = was != NULL && was->values[CB_POLICY_KEEP].is_set &&
+                        was->values[CB_POLICY_KEEP].n == now->values[CB_POLICY_KEEP].n;
+    return is_unchanged ? HISTORY_LOSS_REMOVED : HISTORY_LOSS_LOWERED;
+}
+
+/* Returns the new `keep` of a tube or a pattern if the cause shortens it, or else UINT64_MAX. */
 static uint64_t shortened_ms(const struct search *s, struct cb_span name)
 {
-    return keep_ms(s->after, name) < keep_ms(s->before, name) ? keep_ms(s->after, name)
-                                                              : UINT64_MAX;
+    uint64_t ms = keep_ms(s->after, name);
+    return ms < keep_ms(s->before, name) && cause_for(s, name) == s->cause ? ms : UINT64_MAX;
 }
 
 static void check_patterns(struct search *s, const struct cb_policies *set)
@@ -45,10 +61,11 @@ static void check_record(void *data, const struct wire_record *r)
 void history_loss_describe(struct ctl_queue *q,
                            const struct cb_policies *before,
                            const struct cb_policies *after,
+                           enum history_loss cause,
                            struct cb_buf *out)
 {
     const struct cb_clock *clock = cb_clock_system();
-    struct search s = {before, after, cb_clock_wall_ns(clock) / CB_NS_PER_MS,
+    struct search s = {before, after, cause, cb_clock_wall_ns(clock) / CB_NS_PER_MS,
                        .shortest_ms = UINT64_MAX};
     check_patterns(&s, before);
     check_patterns(&s, after);
@@ -68,10 +85,9 @@ void history_loss_describe(struct ctl_queue *q,
         ok = ctl_history_list(ctl_queue_history(q), &l, check_record, &s, &ignored);
     } while (ok && !s.is_found && l.query.from != 0 && cb_clock_monotonic_ns(clock) < l.until_ns);
     if (s.is_found || !ok || l.query.from != 0) {
-        cb_buf_printf(
-            out,
-            "This %s finished jobs from the history for good, because it lowers or removes keep.\n",
-            s.is_found ? "removes" : "may remove");
+        cb_buf_printf(out, "This %s finished jobs from the history for good, because it %s keep.\n",
+                      s.is_found ? "removes" : "may remove",
+                      cause == HISTORY_LOSS_LOWERED ? "lowers" : "removes");
     }
     cb_buf_fini(&ignored);
 }

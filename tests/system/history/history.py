@@ -2,6 +2,7 @@
 """The history says what happened to a job, with its worker's error text, and never disturbs a client."""
 
 import os
+import pty
 import shutil
 import signal
 import socket
@@ -103,6 +104,30 @@ def a_job_is_explained(options):
         check(c.tool("policy", "unset", "mail*", c.via_nodes).stderr, "no warning")
         equal(ids(c), [], "finished jobs without the key")
         until("no file", 30, lambda: not (c.data["n1"] / "history").exists())
+
+
+def only_a_missing_keep_needs_confirmation(options):
+    with Cluster(options, "keep", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        for tube in "abcd":
+            keep(c, tube, "keep=1h")
+            client.use(tube)
+            run_job(client, b"x")
+        keep(c, "*", "keep=1s")
+        lower = b"* keep=1s\na keep=1s\nb keep=1h\nc keep=1h\nd keep=1h\n"
+        until("records older than a second", 30, lambda: len(ids(c, "--until", "2s")) == 4)
+        tool("policy", "apply", "-", feed=lower.replace(b"b keep=1h\n", b""), code=1)  # b would inherit 1s
+        equal(len(ids(c)), 4, "records after the refusal")
+        for text in lower, lower.replace(b"b keep=1h", b"b keep=none"):
+            check("history" in tool("policy", "apply", "-", feed=text).stderr, "no warning")
+        keyboard, terminal = pty.openpty()
+        for words in ["set", "c", "keep=1s"], ["unset", "d", "keep"]:
+            with tool.running("policy", *words, stdin=terminal) as process:
+                equal(process.wait(30), 0, "the exit status on a terminal")
+                check("history" in process.stderr.read(), "no warning")
+        os.close(keyboard)
+        os.close(terminal)
+        until("no record", 30, lambda: not ids(c))
 
 
 def errors_never_fail_a_worker(options):
@@ -346,7 +371,7 @@ def an_older_cluster_drops_errors(options):
 
 
 if __name__ == "__main__":
-    testing.main([an_error_belongs_to_its_attempt, a_job_is_explained,
+    testing.main([an_error_belongs_to_its_attempt, a_job_is_explained, only_a_missing_keep_needs_confirmation,
                   errors_never_fail_a_worker, it_survives_failures, a_broken_file_disturbs_nobody,
                   a_reset_cluster_shows_no_lost_job, a_recovered_cluster_shows_no_lost_job,
                   an_older_cluster_drops_errors, answers_name_what_they_lack, a_burst_and_a_stop_drop_nothing])

@@ -231,19 +231,21 @@ static bool approve(void *data, const struct cb_policies *before, const struct c
                                     level > first_level ? ctl_policies_newer(level)
                                                         : "setting policies") &&
               find_losses(r, before, after, &losses);
-    /* Whoever names a key means it, but a file can lack one by mistake. */
-    enum cli_prompt prompt =
-        r->is_apply || cb_buf_len(&losses) > 0 ? CLI_ASK : CLI_ASK_IF_INTERACTIVE;
+    bool must_ask = cb_buf_len(&losses) > 0;
     if (ok) {
-        history_loss_describe(r->queue, before, after, &losses);
+        /* Whoever names a key means it, but a file can lack one by mistake. */
+        history_loss_describe(r->queue, before, after, HISTORY_LOSS_REMOVED, &losses);
+        must_ask = must_ask || (r->is_apply && cb_buf_len(&losses) > 0);
+        history_loss_describe(r->queue, before, after, HISTORY_LOSS_LOWERED, &losses);
     }
     if (ok && cb_buf_len(&losses) > 0) {
-        if (!r->cli->yes && !r->is_dry && (prompt == CLI_ASK || isatty(STDIN_FILENO))) {
+        must_ask = must_ask && !r->cli->yes && !r->is_dry;
+        if (must_ask) {
             visit_differences(&r->change, append_difference, &differences);
         }
         fprintf(stderr, "%.*s%.*s", CTL_TEXT(cb_buf_span(&differences)),
                 CTL_TEXT(cb_buf_span(&losses)));
-        ok = r->is_dry || cli_confirm(r->cli, prompt, "Continue?");
+        ok = !must_ask || cli_confirm(r->cli, CLI_ASK, "Continue?");
     }
     cb_buf_fini(&losses);
     cb_buf_fini(&differences);
@@ -304,8 +306,8 @@ static const char set_description[] =
     "A TIME is whole seconds, such as 30s, 5m, 1h30m or 7d. A SIZE is bytes, such as 64k or 1.5g. "
     "A PATH selects one field, such as user.id, items[0].id or /user/id.\n\n"
     "If the change would delete existing jobs at once, the command counts them and prompts for "
-    "confirmation. If it would only remove records from the history, it prompts on a terminal, "
-    "and otherwise warns. It prints a warning for keys that cannot work together.\n\n"
+    "confirmation. It prints a warning if it removes records from the history, and for keys "
+    "that cannot work together.\n\n"
     "Keys:"
 #include "common/base/cb_policy.def"
     ;
@@ -375,7 +377,7 @@ const struct cli_command cmd_policy_unset = {
     .description = "Removes keys from the policy for exactly this PATTERN, or without KEY the "
                    "whole policy. Less specific patterns then apply again. If that would delete "
                    "existing jobs at once, the command counts them and prompts for confirmation. "
-                   "For records of the history, it does as 'policy set' does.",
+                   "It prints a warning if it removes records from the history.",
     .examples = "coolbeans policy unset reindex rate\n"
                 "coolbeans policy unset 'mail*'",
     .effect = CLI_CHANGES,
@@ -431,9 +433,9 @@ const struct cli_command cmd_policy_apply = {
         "Replaces all policies by those of FILE in one step, and prints the differences. Each line "
         "has a pattern and its KEY=VALUE settings, as for 'policy set'; # starts a comment. A FILE "
         "of - is standard input. A mistake in FILE changes nothing. The command prompts for "
-        "confirmation if it would delete jobs or records of the history at once, or remove the "
-        "policies of a namespace "
-        "that FILE does not mention.",
+        "confirmation if it would delete jobs at once, remove records from the history because "
+        "FILE lacks their keep, or remove the policies of a namespace that FILE does not mention. "
+        "A lower keep causes only a warning.",
     .examples = "coolbeans policy apply policies.txt --dry-run\n"
                 "coolbeans policy apply policies.txt",
     .effect = CLI_CHANGES,
