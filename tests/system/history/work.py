@@ -17,7 +17,6 @@ from history import keep
 
 # Notes its process, and that of a grandchild in another session, and then waits for the test.
 WAITS = "setsid sleep 600 & echo $$ $! >>started; while [ ! -e go ]; do sleep 0.05; done; kill $!"
-FLOOD_BYTES = 40_000_000  # more than `work` buffers
 
 
 @contextlib.contextmanager
@@ -178,31 +177,16 @@ def background_work_outlives_a_success(options):
             equal(process.communicate(timeout=30), ("out\n", "err\n"), "the later output")
 
 
-def a_log_fails_no_job(options):
-    with cluster(options, "log") as (c, client):
-        for n, log in enumerate(["read", "closed", "blocked"], 1):
-            with working(c, f"head -c {FLOOD_BYTES} /dev/zero", "--tries", 1) as process:
-                if log == "closed":
-                    process.stdout.close()
-                    process.stderr.close()
-                client.put(b"x")
-                if log == "read":
-                    equal(len(process.stdout.read(FLOOD_BYTES)), FLOOD_BYTES, "the output")
-                until(f"a deleted job with a {log} log", 30, lambda: client.stats()["cmd-delete"] == n)
-                process.terminate()
-                equal(process.wait(30), 0, "the exit status")
-
-
-def lines_stay_whole_in_a_shared_pipe(options):
-    count, lines = 2000, ["o" * 199, "e" * 199]
-    script = f"for i in $(seq {count}); do echo {lines[0]}; echo {lines[1]} >&2; done"
-    shared = "sh", "-c", 'exec "$0" "$@" 2>&1'
-    with cluster(options, "lines") as (c, client), working(c, script, prefix=shared) as process:
-        client.put(b"x")
-        until("a deleted job", 30, lambda: client.stats()["cmd-delete"] == 1)  # both writers now wait for the pipe
-        process.terminate()
-        output = process.stdout.read().splitlines()
-        equal([output.count(line) for line in lines], [count] * 2, "the whole lines")
+def failures_in_a_row_slow_it_down(options):
+    with cluster(options, "streak") as (c, client):
+        for body in [b"false"] * 7 + [b"true"] + [b"false"] * 5:
+            client.put(body)
+        with working(c, "cut -d' ' -f1 /proc/uptime >>times; $(cat)", "--tries", 1) as process:
+            until("all failures", 60, lambda: count(client, "buried") == 12)
+            process.terminate()
+            equal(process.communicate(timeout=30)[1].count("in a row"), 2, "the messages for two streaks")
+        times = [float(line) for line in (c.dir / "times").read_text().split()]
+        check(times[7] - times[3] > 1.4, f"it did not wait 0.1 + 0.2 + 0.4 + 0.8 s: {times}")
 
 
 def a_command_that_cannot_start_uses_no_try(options):
@@ -291,6 +275,6 @@ def a_prompt_fails(options):
 if __name__ == "__main__":
     testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_stops_a_command_at_its_ttr,
                   it_leaves_no_process, a_failure_ends_its_helpers, background_work_outlives_a_success,
-                  a_log_fails_no_job, lines_stay_whole_in_a_shared_pipe, a_command_that_cannot_start_uses_no_try,
+                  failures_in_a_row_slow_it_down, a_command_that_cannot_start_uses_no_try,
                   a_job_that_kills_its_worker_is_buried,
                   a_stop_lets_the_job_finish, only_a_later_stop_kills, a_command_can_signal, a_prompt_fails])

@@ -64,7 +64,8 @@ static enum cli_exit run(struct cli *cli)
     struct work w = {.tube = cli->operands[0],
                      .argv = cli->operands + 1,
                      .tries = o->tries,
-                     .timeout_ns = o->timeout_ns};
+                     .timeout_ns = o->timeout_ns,
+                     .streak_lock = PTHREAD_MUTEX_INITIALIZER};
     if (!ctl_text_check_tube(w.tube, &cli->error)) {
         return CLI_USAGE;
     }
@@ -108,9 +109,10 @@ const struct cli_command cmd_work = {
     .description =
         "Runs COMMAND for each job, with the body on standard input, and with "
         "COOLBEANS_JOB_ID, COOLBEANS_JOB_TUBE and COOLBEANS_JOB_ATTEMPT in the "
-        "environment. Exit status 0 deletes the job. Otherwise the end of its output "
-        "becomes its error text, and it is released or buried. A job stays reserved while "
-        "its command runs. SIGTERM lets the running jobs finish, and a later one kills them. "
+        "environment. Exit status 0 deletes the job, once its standard output is written. "
+        "Otherwise the end of its output becomes its error text, and it is released or buried. "
+        "A job stays reserved while its command runs. "
+        "SIGTERM lets the running jobs finish, and a later one kills them. "
         "With --proxy, it waits for that proxy, namespace's listener or beanstalkd to start.",
     .examples = "coolbeans work reports --parallel 4 -- ./make-report\n"
                 "coolbeans work nightly --timeout 2h --tries 1 -- ./clean-up --old",

@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -20,9 +21,6 @@
 #include "ctl/cmd/work/work_output.h"
 
 #define READ_SIZE (64 * CB_KIB)
-/* Limits the reads after an exit, since a background process may go on writing. They cover the
- * largest pipe that an unprivileged command can make. */
-#define LAST_READS 16
 #define VARIABLE_PREFIX "COOLBEANS_JOB_"
 
 /* A script's interpreter is often missing, as when its #! line ends with CR LF. */
@@ -167,10 +165,16 @@ void work_child_set_deadline(struct work_child *c, struct work_deadline deadline
     }
 }
 
-static void copy_output(struct work_child *c, int stream, unsigned n_reads)
+/* Reads once, or after the exit all that the pipe holds. It cannot read to the pipe's end, since a
+ * background process may go on writing. */
+static void copy_output(struct work_child *c, int stream)
 {
     struct cb_buf *tail = &c->tails[stream];
-    for (; n_reads > 0 && c->fds[stream] >= 0; n_reads--) {
+    int left = c->fds[stream] >= 0 ? 1 : 0;
+    if (left > 0 && c->report.is_final) {
+        CB_ASSERT(ioctl(c->fds[stream], FIONREAD, &left) == 0);
+    }
+    while (left > 0) {
         uint8_t *bytes = cb_buf_reserve(tail, READ_SIZE);
         ssize_t n = read(c->fds[stream], bytes, READ_SIZE);
         if (n == 0) {
@@ -179,13 +183,14 @@ static void copy_output(struct work_child *c, int stream, unsigned n_reads)
         if (n <= 0) {
             return;
         }
-        work_output_write(STDOUT_FILENO + stream, cb_span(bytes, (size_t)n));
+        left -= (int)n;
+        c->ends[stream] = work_output_write(STDOUT_FILENO + stream, cb_span(bytes, (size_t)n));
         cb_buf_commit(tail, (size_t)n);
         cb_buf_consume(tail, cb_excess(cb_buf_len(tail), CB_HISTORY_TEXT_MAX));
     }
 }
 
-bool work_child_poll(struct work_child *c)
+bool work_child_poll(struct work_child *c, bool is_full)
 {
     /* ECONNRESET only means that the guard has left a deadline unread. Its report follows. */
     ssize_t n = recv(c->fds[WORK_CHILD_GUARD], &c->report, sizeof(c->report), MSG_DONTWAIT);
@@ -196,8 +201,10 @@ bool work_child_poll(struct work_child *c)
         c->report = (struct work_report){
             .is_final = true, .how = WORK_FAILED, .status = W_EXITCODE(0, SIGKILL)};
     }
-    copy_output(c, WORK_CHILD_STDOUT, c->report.is_final ? LAST_READS : 1);
-    copy_output(c, WORK_CHILD_STDERR, c->report.is_final ? LAST_READS : 1);
+    if (!is_full || c->report.is_final) {
+        copy_output(c, WORK_CHILD_STDOUT);
+    }
+    copy_output(c, WORK_CHILD_STDERR);
     if (c->report.is_final) {
         finish(c);
     }

@@ -15,6 +15,7 @@ struct work_child {
     int fds[WORK_CHILD_FDS];       /* call work_child_poll when one is readable; -1: closed */
     struct work_deadline deadline; /* the last that the guard was sent */
     struct cb_buf tails[2];        /* the end of each output; the caller frees them */
+    uint64_t ends[2];              /* the offset after each output, from work_output_write */
     struct work_report report;
 };
 
@@ -31,7 +32,8 @@ bool work_child_can_run(const char *program);
 CB_MUST_USE bool
 work_child_start(struct work_child *c, const struct work_input *in, struct work_deadline deadline);
 void work_child_set_deadline(struct work_child *c, struct work_deadline deadline);
-/* Copies its output to ours. Returns true once the attempt is over, with its `report`. */
-CB_MUST_USE bool work_child_poll(struct work_child *c);
+/* Copies its output to ours; if `is_full`, standard output only at the end. Returns true once the
+ * attempt is over, with its `report`. */
+CB_MUST_USE bool work_child_poll(struct work_child *c, bool is_full);
 
 #endif

@@ -15,6 +15,8 @@
 
 #define CONNECT_NS (2 * CB_NS_PER_S)
 #define FULL_POLL_MS 10
+/* Limits how late a slot that waits for its output notices a reply or a stop. */
+#define OUTPUT_WAIT_NS (50 * CB_NS_PER_MS)
 #define LOGGED_ERROR_MAX 256
 
 struct loop {
@@ -212,11 +214,28 @@ static void receive_reply(struct loop *l)
 
 /* ---- the command ---- */
 
+static void update_streak(struct loop *l, bool is_success)
+{
+    struct work *w = l->work;
+    pthread_mutex_lock(&w->streak_lock);
+    if (is_success) {
+        work_streak_on_success(&w->streak);
+    } else if (work_streak_on_failure(&w->streak, l->id, now_ns())) {
+        work_output_log("%d different jobs have failed in a row; waiting after each failure until "
+                        "a job succeeds. Check the command on this host",
+                        WORK_STREAK_JOBS);
+    }
+    pthread_mutex_unlock(&w->streak_lock);
+}
+
 static void end_attempt(struct loop *l)
 {
     const struct work_report *r = &l->child.report;
     if (work_slot_on_exit(&l->slot, r->how, r->term_ns)) {
         work_error_describe(&l->error, &l->child);
+        update_streak(l, false);
+    } else if (r->how == WORK_SUCCEEDED) {
+        update_streak(l, true);
     } else if (r->how == WORK_STOPPED) {
         work_output_log("job %" PRIu64 ": the command was stopped, because %s", l->id,
                         r->term_ns >= l->slot.job.lost_ns
@@ -269,17 +288,24 @@ static void finish_job(struct loop *l)
 static void poll_events(struct loop *l, uint64_t wait_ns)
 {
     bool is_running = l->slot.job.phase == WORK_RUNNING;
-    bool is_full = is_running && work_output_is_full();
+    bool polls_child = is_running && !work_output_is_log_full();
+    const struct work_output *output = &l->slot.output;
+    if (!is_running && output->is_unwritten && output->stream != WORK_STREAM_CLOSED) {
+        work_output_wait(l->child.ends[WORK_CHILD_STDOUT], cb_min(wait_ns, OUTPUT_WAIT_NS));
+        wait_ns = 0;
+    }
     struct pollfd fds[2 + WORK_CHILD_FDS] = {
         {.fd = l->slot.is_stopping ? -1 : l->work->stop_fd, .events = POLLIN},
         {.fd = l->server.fd, .events = POLLIN}};
     for (int i = 0; i < WORK_CHILD_FDS; i++) {
-        fds[2 + i] = (struct pollfd){is_running && !is_full ? l->child.fds[i] : -1, POLLIN, 0};
+        bool is_polled = polls_child && !(i == WORK_CHILD_STDOUT && output->is_full);
+        fds[2 + i] = (struct pollfd){is_polled ? l->child.fds[i] : -1, POLLIN, 0};
     }
+    bool is_full = is_running && (!polls_child || output->is_full);
     uint64_t ms = wait_ns > 0 ? wait_ns / CB_NS_PER_MS + 1 : 0;
     (void)poll(fds, 2 + WORK_CHILD_FDS, (int)cb_min(ms, is_full ? FULL_POLL_MS : INT32_MAX));
     l->slot.is_stopping = l->slot.is_stopping || fds[0].revents != 0;
-    if (is_running && !is_full && work_child_poll(&l->child)) {
+    if (polls_child && work_child_poll(&l->child, output->is_full)) {
         end_attempt(l);
     }
     if (fds[1].revents != 0) {
@@ -294,6 +320,13 @@ static enum work_action next_action(struct loop *l)
     (void)atomic_fetch_add(&l->work->n_detached, is_detached - l->is_detached);
     l->is_detached = is_detached;
     l->slot.must_yield = atomic_load(&l->work->n_detached) > 0;
+    pthread_mutex_lock(&l->work->streak_lock);
+    l->slot.resume_ns = l->work->streak.resume_ns;
+    pthread_mutex_unlock(&l->work->streak_lock);
+    struct work_output output = work_output_state(l->child.ends[WORK_CHILD_STDOUT]);
+    if (work_slot_on_output(&l->slot, output, now_ns())) {
+        cb_buf_printf(&l->error, "cannot write standard output: %s", strerror(work_output_error()));
+    }
     if (l->slot.job.phase == WORK_RUNNING) {
         work_child_set_deadline(&l->child, work_slot_deadline(&l->slot));
     }
@@ -312,6 +345,9 @@ void *work_loop_run(void *work)
             start_attempt(&l);
         } else if (action == WORK_FINISH) {
             finish_job(&l);
+        } else if (action == WORK_GIVE_UP) {
+            work_output_close();
+            work_give_up(w);
         } else if (action == WORK_CONNECT) {
             connect_slot(&l);
         } else if (action != WORK_WAIT) {

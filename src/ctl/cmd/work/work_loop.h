@@ -5,8 +5,11 @@
 #ifndef CB_CTL_CMD_WORK_WORK_LOOP_H
 #define CB_CTL_CMD_WORK_WORK_LOOP_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>
+
+#include "ctl/cmd/work/work_streak.h"
 
 struct work {
     const char *address, *tube;
@@ -18,6 +21,8 @@ struct work {
     atomic_bool has_failed;
     /* Slots that have a job but no connection. Meanwhile the others must not reserve it. */
     atomic_int n_detached;
+    pthread_mutex_t streak_lock;
+    struct work_streak streak;
 };
 
 /* Runs jobs until the stop, and returns NULL. `work` is a struct work. */

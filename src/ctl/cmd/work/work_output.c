@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -14,28 +15,79 @@
 #include "common/sys/cb_clock.h"
 
 #define FULL_BYTES (16 * CB_MIB)
-/* A reader counts as blocked while one piece takes longer than this. */
+/* Standard error counts as blocked, and standard output as stalled, while a piece takes longer. */
 #define BLOCKED_NS (2 * CB_NS_PER_S)
+#define STALLED_NS (100 * CB_NS_PER_MS)
 #define POLL_MS 10
+#define RETRY_MS 100
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t has_bytes = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t has_progress = PTHREAD_COND_INITIALIZER;
 static struct stream {
     int fd;
     struct cb_buf unwritten;
+    uint64_t n_received, n_written;
     uint64_t writing_since_ns; /* 0: it is not in a write */
-    size_t n_dropped;
+    size_t n_dropped;          /* only for standard error */
+    enum work_stream state;    /* only for standard output, as is `error` */
+    int error;
 } streams[] = {{.fd = STDOUT_FILENO}, {.fd = STDERR_FILENO}};
+static struct stream *const out = &streams[0];
+static struct stream *const err = &streams[1];
+
+/* Returns an errno, and leaves the unwritten bytes in `rest`. */
+static int write_all(int fd, struct cb_span *rest)
+{
+    while (rest->len > 0) {
+        ssize_t n = write(fd, rest->ptr, rest->len);
+        if (n > 0) {
+            *rest = cb_span(rest->ptr + n, rest->len - (size_t)n);
+        } else if (n == 0 || errno == EAGAIN || errno == EINTR) {
+            (void)poll(NULL, 0, POLL_MS);
+        } else {
+            return errno;
+        }
+    }
+    return 0;
+}
 
 void work_output_write_now(int fd, struct cb_span bytes)
 {
-    for (size_t at = 0; at < bytes.len;) {
-        ssize_t n = write(fd, bytes.ptr + at, bytes.len - at);
-        if (n < 0 && errno != EAGAIN && errno != EINTR) {
+    (void)write_all(fd, &bytes);
+}
+
+/* Records and logs the result of a write to standard output. Returns the new state. */
+static enum work_stream note_write(size_t n_written, int error)
+{
+    pthread_mutex_lock(&lock);
+    enum work_stream was = out->state;
+    enum work_stream now = was == WORK_STREAM_CLOSED || error == EPIPE ? WORK_STREAM_CLOSED
+                           : error != 0                                ? WORK_STREAM_FAILING
+                                                                       : WORK_STREAM_OK;
+    out->state = now;
+    out->error = error != 0 ? error : out->error;
+    out->n_written += n_written;
+    pthread_cond_broadcast(&has_progress);
+    pthread_mutex_unlock(&lock);
+    if (now != was && now == WORK_STREAM_FAILING) {
+        work_output_log("cannot write standard output: %s; trying again, and taking no new job",
+                        strerror(error));
+    } else if (now != was && now == WORK_STREAM_OK) { /* the first message may have failed too */
+        work_output_log("standard output works again, after: %s", strerror(work_output_error()));
+    }
+    return now;
+}
+
+static void write_piece(const struct stream *s, struct cb_span rest)
+{
+    for (;;) {
+        size_t len = rest.len;
+        int error = write_all(s->fd, &rest);
+        if (s == err || note_write(len - rest.len, error) != WORK_STREAM_FAILING) {
             return;
         }
-        at += n > 0 ? (size_t)n : 0;
-        (void)poll(NULL, 0, n < 0 ? POLL_MS : 0);
+        (void)poll(NULL, 0, RETRY_MS);
     }
 }
 
@@ -43,9 +95,12 @@ static void *run(void *stream)
 {
     struct stream *s = stream;
     uint8_t piece[PIPE_BUF]; /* both streams can share a pipe, which mixes longer writes */
+    sigset_t file_limit;     /* `ulimit -f` must cause a write error, and not kill `work` */
+    CB_ASSERT(sigemptyset(&file_limit) == 0 && sigaddset(&file_limit, SIGXFSZ) == 0 &&
+              pthread_sigmask(SIG_BLOCK, &file_limit, NULL) == 0);
     pthread_mutex_lock(&lock);
     for (;;) {
-        while (cb_buf_len(&s->unwritten) == 0) {
+        while (cb_buf_len(&s->unwritten) == 0 || s->state == WORK_STREAM_CLOSED) {
             pthread_cond_wait(&has_bytes, &lock);
         }
         size_t len = cb_min(cb_buf_len(&s->unwritten), sizeof(piece));
@@ -57,10 +112,10 @@ static void *run(void *stream)
         s->writing_since_ns = cb_clock_boottime_ns(cb_clock_system());
         pthread_mutex_unlock(&lock);
         if (n_dropped > 0) {
-            work_output_log("dropped %zu bytes of output, because its reader was blocked",
+            work_output_log("dropped %zu bytes of standard error, because its reader was blocked",
                             n_dropped);
         }
-        work_output_write_now(s->fd, cb_span(piece, len));
+        write_piece(s, cb_span(piece, len));
         pthread_mutex_lock(&lock);
         s->writing_since_ns = 0;
         cb_buf_consume(&s->unwritten, len);
@@ -80,23 +135,25 @@ int work_output_start(void)
     return error;
 }
 
-static bool is_blocked(const struct stream *s)
+static bool has_waited(const struct stream *s, uint64_t ns)
 {
     return s->writing_since_ns != 0 &&
-           cb_clock_boottime_ns(cb_clock_system()) > s->writing_since_ns + BLOCKED_NS;
+           cb_clock_boottime_ns(cb_clock_system()) > s->writing_since_ns + ns;
 }
 
-void work_output_write(int fd, struct cb_span bytes)
+uint64_t work_output_write(int fd, struct cb_span bytes)
 {
     struct stream *s = &streams[fd - STDOUT_FILENO];
     pthread_mutex_lock(&lock);
-    if (cb_buf_len(&s->unwritten) >= FULL_BYTES && is_blocked(s)) {
+    uint64_t end = s->n_received += bytes.len;
+    if (s == err && cb_buf_len(&s->unwritten) >= FULL_BYTES && has_waited(s, BLOCKED_NS)) {
         s->n_dropped += bytes.len;
-    } else {
+    } else if (s->state != WORK_STREAM_CLOSED) {
         cb_buf_append(&s->unwritten, bytes.ptr, bytes.len);
         pthread_cond_broadcast(&has_bytes);
     }
     pthread_mutex_unlock(&lock);
+    return end;
 }
 
 void work_output_log(const char *format, ...)
@@ -112,25 +169,71 @@ void work_output_log(const char *format, ...)
     cb_buf_fini(&line);
 }
 
-/* Returns true if a reader that is not blocked has at least `len` bytes to read. */
+static bool is_queued(uint64_t end)
+{
+    return out->n_written < end && out->state != WORK_STREAM_CLOSED;
+}
+
+/* A command with nothing in the buffer never waits, so a flood of another cannot starve it. */
+struct work_output work_output_state(uint64_t end)
+{
+    pthread_mutex_lock(&lock);
+    bool is_full = is_queued(end) && cb_buf_len(&out->unwritten) >= FULL_BYTES;
+    struct work_output state = {.stream = out->state,
+                                .is_unwritten = out->n_written < end,
+                                .is_full = is_full,
+                                .is_stalled = is_full && has_waited(out, STALLED_NS)};
+    pthread_mutex_unlock(&lock);
+    return state;
+}
+
+void work_output_wait(uint64_t end, uint64_t wait_ns)
+{
+    uint64_t until_ns = cb_clock_monotonic_ns(cb_clock_system()) + wait_ns;
+    const struct timespec until = {(time_t)(until_ns / CB_NS_PER_S),
+                                   (long)(until_ns % CB_NS_PER_S)};
+    pthread_mutex_lock(&lock);
+    while (is_queued(end) &&
+           pthread_cond_clockwait(&has_progress, &lock, CLOCK_MONOTONIC, &until) == 0) {
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+void work_output_close(void)
+{
+    pthread_mutex_lock(&lock);
+    out->state = WORK_STREAM_CLOSED;
+    pthread_mutex_unlock(&lock);
+}
+
+int work_output_error(void)
+{
+    pthread_mutex_lock(&lock);
+    int error = out->error;
+    pthread_mutex_unlock(&lock);
+    return error;
+}
+
+/* Returns true if standard error is not blocked, and has at least `len` unwritten bytes. */
 static bool has_backlog(size_t len)
 {
-    bool has = false;
     pthread_mutex_lock(&lock);
-    for (size_t i = 0; i < 2; i++) {
-        has = has || (cb_buf_len(&streams[i].unwritten) >= len && !is_blocked(&streams[i]));
-    }
+    bool has = cb_buf_len(&err->unwritten) >= len && !has_waited(err, BLOCKED_NS);
     pthread_mutex_unlock(&lock);
     return has;
 }
 
-bool work_output_is_full(void)
+bool work_output_is_log_full(void)
 {
     return has_backlog(FULL_BYTES);
 }
 
 void work_output_finish(void)
 {
+    if (work_output_state(0).stream == WORK_STREAM_CLOSED) {
+        work_output_log("exiting, because standard output cannot be written: %s",
+                        strerror(work_output_error()));
+    }
     while (has_backlog(1)) {
         (void)poll(NULL, 0, POLL_MS);
     }

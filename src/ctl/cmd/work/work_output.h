@@ -1,6 +1,7 @@
 /* The standard output and standard error of `coolbeans work`. A thread writes each, because a slot
  * that waited for the reader would stop touching its job. A slow reader slows the commands down.
- * Output for a reader that is closed or blocked is dropped, so that no job fails for it.
+ * Standard output can be a job's result, so a failed write is retried. Standard error is a log: it
+ * is dropped if it fails or its reader is blocked, so that no job fails for it.
  *
  * Owns:     the threads and their buffers, until the process exits.
  * Threads:  any, after work_output_start. */
@@ -9,18 +10,28 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_span.h"
+#include "ctl/cmd/work/work_slot.h"
 
 /* Starts the threads. Returns an errno. */
 CB_MUST_USE int work_output_start(void);
-/* Queues bytes for STDOUT_FILENO or STDERR_FILENO. It never waits. */
-void work_output_write(int fd, struct cb_span bytes);
+/* Queues bytes for STDOUT_FILENO or STDERR_FILENO. It never waits. Returns the stream's offset
+ * after them. */
+uint64_t work_output_write(int fd, struct cb_span bytes);
 /* Queues a message of `work` itself. */
 void work_output_log(const char *format, ...) CB_PRINTF(1, 2);
 /* Writes without the threads, and waits for the reader. It ignores errors. */
 void work_output_write_now(int fd, struct cb_span bytes);
-/* Returns true if commands should wait with their output. */
-bool work_output_is_full(void);
-/* Waits until the rest is written, unless the reader is blocked. */
+/* Returns the state of standard output for a command whose bytes end at the offset `end`. */
+struct work_output work_output_state(uint64_t end);
+/* Waits at most `wait_ns` until standard output is written up to `end`, or closed. */
+void work_output_wait(uint64_t end, uint64_t wait_ns);
+/* Drops all unwritten and future standard output. */
+void work_output_close(void);
+/* Returns the errno of the last failed write to standard output. */
+int work_output_error(void);
+/* Returns true if commands should wait for the reader of standard error. */
+bool work_output_is_log_full(void);
+/* Waits until standard error is written, unless its reader is blocked. */
 void work_output_finish(void);
 
 #endif

@@ -107,12 +107,10 @@ void work_slot_on_reply(struct work_slot *s,
                                     .lost_ns = UINT64_MAX};
     } else if (request == WORK_STATS) {
         on_stats(s, reply, stats, now_ns);
-    } else if (request == WORK_TOUCH && reply == WORK_OK) {
-        j->touched_ns = s->sent_ns;
+    } else if (request == WORK_TOUCH && (reply == WORK_OK || j->outcome == WORK_DELETE)) {
+        j->touched_ns = s->sent_ns; /* a delete also works after the TTR */
     } else if (request == WORK_TOUCH) {
-        if (j->outcome != WORK_DELETE) { /* a delete also works after the TTR */
-            lose(j, now_ns);             /* to take it back could undo an operator's --force */
-        }
+        lose(j, now_ns); /* to take it back could undo an operator's --force */
     } else if (request == WORK_RESERVE_JOB && reply == WORK_OK) {
         j->hold = WORK_TAKEN;
         j->touched_ns = s->sent_ns;
@@ -147,6 +145,32 @@ bool work_slot_on_exit(struct work_slot *s, enum work_exit how, uint64_t term_ns
         j->phase = WORK_PENDING; /* it runs again if the reservation has survived */
     } else {
         end_with(j, how == WORK_SUCCEEDED ? WORK_DELETE : WORK_HAND_BACK);
+    }
+    return false;
+}
+
+/* A stalled reader is not the job's fault. A slow one does not pause the timeout, which must still
+ * stop a command that prints in an endless loop. */
+static void pause_timeout(struct work_slot_job *j, bool is_paused, uint64_t now_ns)
+{
+    if (is_paused && j->timeout_ns != UINT64_MAX && now_ns < j->timeout_ns) {
+        j->timeout_left_ns = j->timeout_ns - now_ns;
+        j->timeout_ns = UINT64_MAX;
+    } else if (!is_paused && j->timeout_left_ns != 0) {
+        j->timeout_ns = now_ns + j->timeout_left_ns;
+        j->timeout_left_ns = 0;
+    }
+}
+
+bool work_slot_on_output(struct work_slot *s, struct work_output output, uint64_t now_ns)
+{
+    struct work_slot_job *j = &s->job;
+    s->output = output;
+    pause_timeout(j, j->phase == WORK_RUNNING && output.is_stalled, now_ns);
+    bool is_dropped = output.is_unwritten && output.stream == WORK_STREAM_CLOSED;
+    if (is_dropped && j->phase == WORK_ENDED && j->outcome == WORK_DELETE) {
+        j->outcome = WORK_RELEASE;
+        return true;
     }
     return false;
 }
@@ -195,13 +219,13 @@ static bool gives_up(const struct work_slot *s, uint64_t now_ns)
 static enum work_action next_while_held(struct work_slot *s, uint64_t now_ns)
 {
     struct work_slot_job *j = &s->job;
-    if (j->phase == WORK_PENDING && s->is_stopping) {
+    if (j->phase == WORK_PENDING && (s->is_stopping || s->output.stream != WORK_STREAM_OK)) {
         end_with(j, WORK_HAND_BACK);
     }
     if (j->phase == WORK_PENDING) { /* the TTR may have begun at any time since the reserve */
         return now_ns < j->touched_ns + j->stats.ttr_ns / 2 ? WORK_START : WORK_TOUCH;
     }
-    if (j->phase == WORK_RUNNING) {
+    if (j->phase == WORK_RUNNING || (j->outcome == WORK_DELETE && s->output.is_unwritten)) {
         return when_due(s, j->touched_ns + j->stats.ttr_ns / TOUCHES_PER_TTR, WORK_TOUCH, now_ns);
     }
     if (j->outcome == WORK_RELEASE && is_last_try(s->tries, &j->stats)) {
@@ -210,16 +234,39 @@ static enum work_action next_while_held(struct work_slot *s, uint64_t now_ns)
     return j->outcome;
 }
 
+static enum work_action next_while_idle(struct work_slot *s, uint64_t now_ns)
+{
+    if (s->output.is_unwritten && s->output.stream != WORK_STREAM_CLOSED) {
+        return WORK_WAIT; /* the output of failed jobs must not pile up either */
+    }
+    if (s->is_stopping) {
+        return WORK_EXIT;
+    }
+    /* Another slot can end each of these waits, and that causes no event here. */
+    bool must_wait = s->must_yield || s->output.stream != WORK_STREAM_OK;
+    uint64_t due_ns = must_wait ? UINT64_MAX : cb_max(s->retry_ns, s->resume_ns);
+    enum work_action action = s->is_connected ? WORK_RESERVE : WORK_CONNECT;
+    return when_due(s, cb_min(due_ns, now_ns + RETRY_NS), action, now_ns);
+}
+
+/* An exit at a write error would cost a try at each restart of the service. */
+static bool must_drop_output(const struct work_slot *s)
+{
+    return s->output.stream == WORK_STREAM_CLOSED ||
+           (s->output.stream == WORK_STREAM_FAILING && s->is_stopping);
+}
+
 static enum work_action choose(struct work_slot *s, uint64_t now_ns)
 {
     const struct work_slot_job *j = &s->job;
+    if (must_drop_output(s) && !s->has_given_up) {
+        return WORK_GIVE_UP;
+    }
     if (s->request != WORK_WAIT) {
         return when_due(s, s->sent_ns + reply_limit_ns(s), WORK_CLOSE, now_ns);
     }
     if (j->phase == WORK_NO_JOB) {
-        uint64_t due_ns = s->must_yield ? now_ns + RETRY_NS : s->retry_ns;
-        enum work_action action = s->is_connected ? WORK_RESERVE : WORK_CONNECT;
-        return s->is_stopping ? WORK_EXIT : when_due(s, due_ns, action, now_ns);
+        return next_while_idle(s, now_ns);
     }
     switch (j->hold) {
     case WORK_TAKEN:
@@ -255,6 +302,8 @@ enum work_action work_slot_next(struct work_slot *s, uint64_t now_ns)
         s->job.timeout_ns = s->timeout_ns != 0 ? now_ns + s->timeout_ns : UINT64_MAX;
     } else if (action == WORK_FINISH) {
         s->job.phase = WORK_NO_JOB;
+    } else if (action == WORK_GIVE_UP) {
+        s->has_given_up = s->is_stopping = true;
     }
     return action;
 }

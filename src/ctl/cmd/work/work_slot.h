@@ -15,10 +15,11 @@
 #define WORK_REPLY_S 60
 
 enum work_action {
-    WORK_WAIT,   /* for an event, or until wake_ns */
-    WORK_CLOSE,  /* the connection */
-    WORK_START,  /* the command; work_slot_on_exit follows */
-    WORK_FINISH, /* with the job; `outcome` and `is_confirmed` describe its end */
+    WORK_WAIT,    /* for an event, or until wake_ns */
+    WORK_CLOSE,   /* the connection */
+    WORK_START,   /* the command; work_slot_on_exit follows */
+    WORK_FINISH,  /* with the job; `outcome` and `is_confirmed` describe its end */
+    WORK_GIVE_UP, /* drop all standard output, stop all slots, and exit with a failure */
     WORK_EXIT,
     /* Requests. work_slot_on_reply or work_slot_on_close follows each. */
     WORK_CONNECT,
@@ -47,6 +48,18 @@ struct work_deadline {
     uint64_t term_ns, kill_ns;
 };
 
+/* The standard output of `work`, as one slot sees it. */
+struct work_output {
+    enum work_stream {
+        WORK_STREAM_OK,
+        WORK_STREAM_FAILING, /* a write has failed, and is being retried */
+        WORK_STREAM_CLOSED,  /* nothing more will be written */
+    } stream;
+    bool is_unwritten; /* some output of the slot's last command */
+    bool is_full;      /* and that command must wait with the rest */
+    bool is_stalled;   /* and nothing is being written */
+};
+
 struct work_slot_job {
     enum { WORK_NO_JOB, WORK_NEW, WORK_PENDING, WORK_RUNNING, WORK_ENDED } phase;
     enum {
@@ -60,6 +73,7 @@ struct work_slot_job {
     struct work_stats stats;
     uint64_t touched_ns;          /* its TTR began no earlier */
     uint64_t timeout_ns, lost_ns; /* when its command must stop for that reason */
+    uint64_t timeout_left_ns;     /* while the timeout is paused; otherwise 0 */
     enum work_action outcome;     /* the request that ends it; WORK_WAIT: none yet */
     bool is_confirmed;
 };
@@ -70,8 +84,10 @@ struct work_slot {
     uint64_t timeout_ns; /* 0: none */
     bool is_stopping;    /* set by the caller: start no further job */
     bool must_yield;     /* set by the caller: another slot is taking its job back */
+    uint64_t resume_ns;  /* set by the caller: see work_streak.h */
 
-    bool is_connected;
+    struct work_output output;
+    bool is_connected, has_given_up;
     enum work_action request; /* in flight; WORK_WAIT: none */
     uint64_t sent_ns, retry_ns, wake_ns;
     struct work_slot_job job;
@@ -93,5 +109,8 @@ void work_slot_on_close(struct work_slot *s, uint64_t now_ns);
 /* Reports that all processes of the attempt have exited. `term_ns` is that of the deadline which
  * stopped it. Returns true if the attempt is a failure of the job. */
 bool work_slot_on_exit(struct work_slot *s, enum work_exit how, uint64_t term_ns);
+/* Reports the output's state; call it before each work_slot_deadline and work_slot_next. Returns
+ * true if it turns a success into a failure of the job. */
+bool work_slot_on_output(struct work_slot *s, struct work_output output, uint64_t now_ns);
 
 #endif

@@ -1,5 +1,6 @@
-/* A slot of `coolbeans work` keeps the rules for the TTR and for tries (docs/reference/work.md) in
- * 100,000 random sequences of exits, replies, silences, signals and reconnects.
+/* A slot of `coolbeans work` keeps the rules for the TTR, tries, output and failures in a row
+ * (docs/reference/work.md) in 100,000 random sequences of exits, replies, silences, signals,
+ * reconnects, slow readers and write errors.
  *
  * The checks use the world's own record of what happened, not the slot's state or the job's
  * counters. mutants/ has a planted fault for each rule. */
@@ -7,6 +8,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_rng.h"
 #include "ctl/cmd/work/work_slot.h"
+#include "ctl/cmd/work/work_streak.h"
 #include "support/seed.h"
 
 #define SEQUENCES 100000
@@ -17,8 +19,9 @@
 /* How much earlier than the TTR a SIGKILL may come. */
 #define EARLY_NS (100 * MS)
 
-/* CALM has no fault, CRASHES only those of the worker, and CHAOS all. */
-enum profile { CALM, CRASHES, CHAOS };
+/* CALM has no fault, CRASHES only those of the worker, OUTPUT only stops and those of standard
+ * output, and CHAOS all. STREAKS is calm, but has several jobs and other slots. */
+enum profile { CALM, CRASHES, OUTPUT, STREAKS, CHAOS };
 /* ORPHANED: reserved by a closed connection of the slot. */
 enum state { READY, OURS, ORPHANED, OTHERS, BURIED, GONE };
 
@@ -39,14 +42,20 @@ struct request {
     uint64_t sent_ns, apply_ns, reply_ns;
     enum work_reply reply;
     struct work_stats stats;
-    bool shows_loss;
+    bool shows_loss, is_touch;
 };
 
 struct command {
     bool is_running, is_terminated;
     enum work_exit how;
-    uint64_t started_ns, exit_ns;
+    uint64_t timeout_ns, exit_ns;
     struct work_deadline deadline;
+};
+
+/* Since the last success: */
+struct failures {
+    unsigned jobs; /* one bit for each id */
+    uint64_t n_waits, until_ns;
 };
 
 struct world {
@@ -57,6 +66,12 @@ struct world {
     struct job job;
     struct request request;
     struct command command;
+    struct work_output output;
+    uint64_t output_ns; /* its next change */
+    bool has_given_up;
+    struct work_streak streak;
+    struct failures failures;
+    bool has_job;
     /* What the slot was told about its current job: */
     uint64_t confirmed_ns, n_reserves;
     bool is_detached, knows_loss, has_run, has_failure, has_success;
@@ -150,7 +165,8 @@ static void apply_failure(struct world *w, bool is_bury)
         j->n_rounds++;
         bury(j);
     } else {
-        check(w, !is_used_up || (j->is_kicked && w->profile != CALM), "buried-not-late");
+        check(w, !is_used_up || (j->is_kicked && w->profile != CALM && w->profile != STREAKS),
+              "buried-not-late");
         release(j);
     }
 }
@@ -160,6 +176,7 @@ static void apply_to_held(struct world *w, enum work_action action)
     if (action == WORK_TOUCH) {
         w->job.expires_ns = w->now_ns + ttr_ns(w);
     } else if (action == WORK_HAND_BACK) {
+        check(w, !w->has_failure || w->job.is_replaced, "dropped-output-counts");
         bury(&w->job);
         kick(&w->job, false);
     } else if (action == WORK_BURY && !w->has_failure) {
@@ -185,6 +202,7 @@ static enum work_reply execute(struct world *w, enum work_action action)
         return j->is_replaced ? WORK_OTHER_JOB : WORK_OK;
     } else if (action == WORK_DELETE && j->state != ORPHANED && j->state != OTHERS) {
         check(w, w->has_success && !j->is_replaced, "only-success-deletes");
+        check(w, !w->output.is_unwritten, "output-before-delete");
         j->state = GONE;
     } else if (j->state == OURS && action != WORK_RESERVE && action != WORK_RESERVE_JOB) {
         apply_to_held(w, action);
@@ -223,6 +241,7 @@ static void deliver_reply(struct world *w)
     if (r.action == WORK_RESERVE) {
         w->knows_loss = w->has_run = w->has_failure = w->has_success = false;
         w->n_reserves = 0;
+        w->has_job = r.reply == WORK_OK;
     }
     if (r.action == WORK_STATS && !r.shows_loss) {
         w->n_reserves = r.stats.reserves;
@@ -248,6 +267,102 @@ static void close_connection(struct world *w)
     }
 }
 
+/* ---- standard output ---- */
+
+static bool has_output_faults(const struct world *w)
+{
+    return w->profile == OUTPUT || (w->profile == CHAOS && w->seed % 2 == 0);
+}
+
+static void close_output(struct world *w)
+{
+    w->output = (struct work_output){WORK_STREAM_CLOSED, .is_unwritten = w->output.is_unwritten};
+}
+
+/* Other slots write too, so the stream can fail while this one has no output. */
+static void change_output(struct world *w)
+{
+    struct work_output *o = &w->output;
+    uint64_t kind = below(w, 24);
+    if (kind == 0 || o->stream == WORK_STREAM_CLOSED) {
+        close_output(w);
+    } else if (kind < 4) {
+        o->stream = WORK_STREAM_FAILING;
+    } else if (kind < 12 && w->command.is_running) {
+        o->is_unwritten = o->is_full = true;
+        o->is_stalled = kind < 9;
+    } else {
+        *o = (struct work_output){.is_unwritten = o->is_unwritten && kind < 8};
+    }
+    w->output_ns = w->now_ns + below(w, below(w, 2) == 0 ? 50 * MS : 2 * ttr_ns(w));
+}
+
+static void report_output(struct world *w)
+{
+    bool is_dropped = w->output.is_unwritten && w->output.stream == WORK_STREAM_CLOSED;
+    bool is_failure = work_slot_on_output(&w->slot, w->output, w->now_ns);
+    check(w, is_failure == (is_dropped && w->has_success), "only-dropped-output-fails");
+    w->has_success = w->has_success && !is_failure;
+    w->has_failure = w->has_failure || is_failure;
+}
+
+/* Checks the slot's next action, which can be WORK_WAIT. */
+static void check_output(const struct world *w, enum work_action action, bool is_stopping)
+{
+    const struct work_output *o = &w->output;
+    bool is_closed = o->stream == WORK_STREAM_CLOSED;
+    bool is_queued = o->is_unwritten && !is_closed;
+    if (action == WORK_GIVE_UP) {
+        check(w, is_closed || (o->stream == WORK_STREAM_FAILING && is_stopping),
+              "output-is-retried");
+        return;
+    }
+    check(w, !is_closed || w->has_given_up, "closed-pipe-exits");
+    check(w, o->stream != WORK_STREAM_FAILING || !is_stopping, "stop-ends-retries");
+    if (action == WORK_RESERVE || action == WORK_START) {
+        check(w, o->stream == WORK_STREAM_OK, "no-job-during-error");
+    }
+    check(w, !is_queued || (action != WORK_RESERVE && action != WORK_EXIT), "waits-for-reader");
+    if (w->profile == OUTPUT && w->has_success && is_queued) {
+        check(w, w->job.state == OURS, "kept-for-reader");
+    }
+    if (action == WORK_TOUCH && w->has_success && w->request.is_touch) {
+        check(w, w->now_ns >= w->request.sent_ns + ttr_ns(w) / 4, "touches-are-paced");
+    }
+}
+
+/* ---- failures in a row ---- */
+
+static void count_outcome(struct world *w, bool is_success)
+{
+    static const uint64_t waits_ms[] = {100, 200, 400, 800, 1600, 2000};
+    struct failures *f = &w->failures;
+    if (is_success) {
+        *f = (struct failures){0};
+        work_streak_on_success(&w->streak);
+        return;
+    }
+    uint64_t id = w->profile == STREAKS ? below(w, 1 + w->seed % 8) : 0;
+    if (__builtin_popcount(f->jobs) >= 3) {
+        f->until_ns = w->now_ns + waits_ms[cb_min(f->n_waits++, 5)] * MS;
+    }
+    f->jobs |= 1U << id;
+    bool is_logged = work_streak_on_failure(&w->streak, id, w->now_ns);
+    check(w, !is_logged || f->n_waits > 0, "no-needless-wait");
+    check(w, is_logged == (f->n_waits == 1), "streak-logged-once");
+}
+
+static void check_pace(const struct world *w, enum work_action action)
+{
+    bool must_wait = w->now_ns < w->failures.until_ns;
+    check(w, action != WORK_RESERVE || !must_wait, "waits-after-failures");
+    if (action == WORK_WAIT && w->request.action == WORK_WAIT && !w->has_job &&
+        w->profile != CHAOS && !w->output.is_unwritten) {
+        check(w, must_wait || w->output.stream == WORK_STREAM_FAILING, "no-needless-wait");
+        check(w, w->slot.wake_ns <= w->now_ns + 200 * MS, "notices-other-slots");
+    }
+}
+
 /* ---- the command, and its guard ---- */
 
 static void start_command(struct world *w)
@@ -258,11 +373,15 @@ static void start_command(struct world *w)
     if (w->tries != 0 && w->profile == CRASHES && !j->is_redriven) {
         check(w, j->n_runs < w->tries, "poison-not-late");
     }
-    enum work_exit how = below(w, 8) == 0 ? WORK_SUCCEEDED : WORK_FAILED;
+    enum work_exit how = below(w, has_output_faults(w) ? 2 : 8) == 0 ? WORK_SUCCEEDED : WORK_FAILED;
     how = w->profile == CHAOS && below(w, 20) == 0 ? WORK_NOT_STARTED : how;
     uint64_t run_ns = how == WORK_NOT_STARTED ? 0 : below(w, below(w, 2) == 0 ? 3 * ttr_ns(w) : S);
-    w->command = (struct command){
-        .is_running = true, .how = how, .started_ns = w->now_ns, .exit_ns = w->now_ns + run_ns};
+    w->command =
+        (struct command){.is_running = true,
+                         .how = how,
+                         .timeout_ns = w->timeout_ns != 0 ? w->now_ns + w->timeout_ns : NEVER,
+                         .exit_ns = w->now_ns + run_ns};
+    w->output = (struct work_output){0};
     j->n_runs++;
     j->is_first_reservation = false;
     w->has_run = true;
@@ -271,9 +390,15 @@ static void start_command(struct world *w)
     }
 }
 
+static bool is_timeout_paused(const struct world *w)
+{
+    const struct command *c = &w->command;
+    return w->output.is_stalled && c->timeout_ns != NEVER && w->now_ns < c->timeout_ns;
+}
+
 static uint64_t timeout_at_ns(const struct world *w)
 {
-    return w->timeout_ns != 0 ? w->command.started_ns + w->timeout_ns : NEVER;
+    return is_timeout_paused(w) ? NEVER : w->command.timeout_ns;
 }
 
 static void update_deadline(struct world *w)
@@ -281,12 +406,12 @@ static void update_deadline(struct world *w)
     struct work_deadline d = work_slot_deadline(&w->slot);
     uint64_t end_ns = w->confirmed_ns + ttr_ns(w);
     uint64_t grace_ns = cb_min(ttr_ns(w) / 4, 2 * S);
+    check(w, !w->knows_loss || d.term_ns <= w->now_ns, "stops-when-lost");
     check(w, d.kill_ns <= end_ns, "killed-by-ttr");
     check(w, d.term_ns + grace_ns <= d.kill_ns && d.kill_ns <= d.term_ns + 2 * S, "term-first");
     check(w, d.term_ns <= timeout_at_ns(w), "stops-at-timeout");
-    check(w, !w->knows_loss || d.term_ns <= w->now_ns, "stops-when-lost");
     check(w, w->knows_loss || d.term_ns >= cb_min(end_ns - grace_ns - EARLY_NS, timeout_at_ns(w)),
-          "survives-outage");
+          w->output.is_stalled ? "stall-pauses-timeout" : "survives-outage");
     w->command.deadline = d;
 }
 
@@ -308,6 +433,10 @@ static void exit_command(struct world *w)
         c->how == WORK_FAILED || (c->is_terminated && c->deadline.term_ns == timeout_at_ns(w));
     bool is_failure = work_slot_on_exit(&w->slot, c->how, c->deadline.term_ns);
     check(w, is_failure == w->has_failure, "only-failures-count");
+    w->output.is_unwritten |= has_output_faults(w) && below(w, 2) == 0;
+    if (w->has_success || w->has_failure) {
+        count_outcome(w, w->has_success);
+    }
 }
 
 /* ---- faults ---- */
@@ -315,7 +444,8 @@ static void exit_command(struct world *w)
 static void restart_worker(struct world *w)
 {
     close_connection(w);
-    w->command.is_running = false;
+    w->command.is_running = w->has_job = w->has_success = w->has_given_up = false;
+    w->output = (struct work_output){0};
     w->slot = (struct work_slot){.tries = w->tries, .timeout_ns = w->timeout_ns};
 }
 
@@ -341,18 +471,20 @@ static void act_as_other_client(struct world *w)
 static void inject_fault(struct world *w)
 {
     uint64_t kind = w->profile == CHAOS ? below(w, 16) : 0;
-    if (kind == 0) {
-        restart_worker(w);
-    } else if (kind == 1) {
+    if (w->profile == STREAKS) {
+        count_outcome(w, below(w, 8) == 0); /* in another slot */
+    } else if (w->profile == OUTPUT || kind == 1) {
         w->slot.is_stopping = true;
+    } else if (kind == 0) {
+        restart_worker(w);
     } else if (kind < 8 && (w->slot.is_connected || w->request.action == WORK_CONNECT)) {
         close_connection(w);
         work_slot_on_close(&w->slot, w->now_ns);
     } else {
         act_as_other_client(w);
     }
-    w->fault_ns =
-        w->profile == CHAOS ? w->now_ns + below(w, below(w, 2) == 0 ? 50 * MS : ttr_ns(w)) : NEVER;
+    uint64_t gap_ns = w->profile != CHAOS ? 8 * ttr_ns(w) : below(w, 2) == 0 ? 50 * MS : ttr_ns(w);
+    w->fault_ns = w->profile != CRASHES ? w->now_ns + below(w, gap_ns) : NEVER;
 }
 
 /* ---- a sequence ---- */
@@ -360,10 +492,15 @@ static void inject_fault(struct world *w)
 static void run_slot(struct world *w)
 {
     for (;;) {
+        bool is_stopping = w->slot.is_stopping;
+        w->slot.resume_ns = w->streak.resume_ns;
+        report_output(w);
         if (w->command.is_running && !w->command.is_terminated) {
             update_deadline(w);
         }
         enum work_action action = work_slot_next(&w->slot, w->now_ns);
+        check_output(w, action, is_stopping);
+        check_pace(w, action);
         if (action == WORK_WAIT) {
             return;
         }
@@ -371,16 +508,20 @@ static void run_slot(struct world *w)
             close_connection(w);
         } else if (action == WORK_START) {
             start_command(w);
+        } else if (action == WORK_GIVE_UP) {
+            w->has_given_up = true;
+            close_output(w);
         } else if (action == WORK_FINISH || action == WORK_EXIT) {
             check(w, !w->command.is_running, "stop-lets-finish");
             check(w, w->job.state != OURS || !w->slot.is_connected, "leaves-no-job-reserved");
             check(w, !w->has_success || w->knows_loss || w->slot.is_stopping, "success-is-deleted");
-            w->has_success = false;
+            w->has_success = w->has_job = false;
         } else {
             w->request = (struct request){.action = action,
                                           .sent_ns = w->now_ns,
                                           .apply_ns = w->now_ns + latency_ns(w),
-                                          .reply_ns = NEVER};
+                                          .reply_ns = NEVER,
+                                          .is_touch = action == WORK_TOUCH};
         }
         if (action == WORK_EXIT) {
             restart_worker(w);
@@ -398,10 +539,15 @@ static void step(struct world *w)
     uint64_t exit_ns = c->is_running ? c->exit_ns : NEVER;
     uint64_t term_ns = c->is_running && !c->is_terminated ? c->deadline.term_ns : NEVER;
     uint64_t next_ns = cb_min(cb_min(cb_min(expiry_ns, request_ns), cb_min(exit_ns, term_ns)),
-                              cb_min(w->fault_ns, w->slot.wake_ns));
+                              cb_min(cb_min(w->fault_ns, w->output_ns), w->slot.wake_ns));
+    if (is_timeout_paused(w)) {
+        w->command.timeout_ns += cb_excess(next_ns, w->now_ns);
+    }
     w->now_ns = cb_max(w->now_ns, next_ns);
     if (next_ns == w->fault_ns) {
         inject_fault(w);
+    } else if (next_ns == w->output_ns) {
+        change_output(w);
     } else if (next_ns == exit_ns) {
         exit_command(w);
     } else if (next_ns == term_ns) {
@@ -423,11 +569,12 @@ static void run_sequence(uint64_t seed)
     static const uint64_t ttrs_s[] = {1, 2, 4, 10, 60, 600};
     struct world w = {.seed = seed, .now_ns = S};
     cb_rng_init(&w.rng, seed);
-    w.profile = (enum profile)cb_min(below(&w, 8), CHAOS);
+    w.profile = (enum profile)cb_min(below(&w, 10), CHAOS);
     w.job.counters.ttr_ns = ttrs_s[below(&w, sizeof(ttrs_s) / sizeof(ttrs_s[0]))] * S;
     w.tries = below(&w, 5);
     w.timeout_ns = below(&w, 3) == 0 ? 1 + below(&w, 2 * ttr_ns(&w)) : 0;
-    w.fault_ns = w.profile == CHAOS ? w.now_ns + below(&w, ttr_ns(&w)) : NEVER;
+    w.output_ns = has_output_faults(&w) ? w.now_ns : NEVER;
+    w.fault_ns = w.profile >= OUTPUT ? w.now_ns + below(&w, ttr_ns(&w)) : NEVER;
     restart_worker(&w);
     for (int i = 0; i < STEPS; i++) {
         run_slot(&w);

@@ -1,0 +1,27 @@
+/* Slows `coolbeans work` down while all of its jobs fail. A host whose command fails at once is
+ * always free, and would otherwise use up the tries of jobs that other hosts can run.
+ *
+ * Owns:     nothing.
+ * Threads:  one at a time. All slots share one streak. */
+#ifndef CB_CTL_CMD_WORK_WORK_STREAK_H
+#define CB_CTL_CMD_WORK_WORK_STREAK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The waits begin once this many different jobs have failed, so one bad job delays no other. */
+#define WORK_STREAK_JOBS 3
+
+/* The failures since the last success. Zero it first. */
+struct work_streak {
+    uint64_t ids[WORK_STREAK_JOBS];
+    unsigned n_ids;
+    uint64_t wait_ns;
+    uint64_t resume_ns; /* no slot reserves before this time */
+};
+
+/* Returns true if this failure causes the streak's first wait. */
+bool work_streak_on_failure(struct work_streak *s, uint64_t id, uint64_t now_ns);
+void work_streak_on_success(struct work_streak *s);
+
+#endif
