@@ -18,8 +18,11 @@ final class Client
 
     /** The shortest wait for a reply. It outlasts a failover. */
     private const REPLY_SECONDS = 10;
-    /** The same for a worker, which loses its job if it closes the connection. A proxy gives up first, after 24 s. */
-    private const WORKER_REPLY_SECONDS = 60;
+    /**
+     * The same for a worker, which loses its job if it closes the connection, and with $waitsLong.
+     * A proxy gives up first, after 24 s.
+     */
+    private const LONG_REPLY_SECONDS = 60;
     private const ERRORS_TUBE = 'coolbeans.errors';
     private const ERROR_BYTES = 4096;
     /** Keeps workers from a text that an older server has taken for a job. */
@@ -39,8 +42,12 @@ final class Client
     private ?bool $takesErrors = null;
 
     /** @param array<string, mixed> $ssl PHP's SSL context options, for an address with tls:// */
-    public function __construct(public string $address, public float $timeout, private array $ssl)
-    {
+    public function __construct(
+        public string $address,
+        public float $timeout,
+        private array $ssl,
+        private bool $waitsLong = false,
+    ) {
     }
 
     /** Returns a number for the open connection, or null. A reservation ends with its connection. */
@@ -207,7 +214,8 @@ final class Client
     {
         $bytes = implode("\r\n", $commands) . "\r\n";
         $this->awaitsReply = true;
-        $seconds = max((int) ceil($this->timeout), $this->isWorker ? self::WORKER_REPLY_SECONDS : self::REPLY_SECONDS);
+        $least = $this->isWorker || $this->waitsLong ? self::LONG_REPLY_SECONDS : self::REPLY_SECONDS;
+        $seconds = max((int) ceil($this->timeout), $least);
         stream_set_timeout($this->socket, $seconds + $waitSeconds);
         if (@fwrite($this->socket, $bytes) !== strlen($bytes)) {
             throw $this->lost();

@@ -18,7 +18,7 @@ final class ServiceProvider extends LaravelServiceProvider
     public function register(): void
     {
         $this->callAfterResolving('queue', function (QueueManager $manager): void {
-            $manager->addConnector('coolbeans', fn (): Connector => new Connector());
+            $manager->addConnector('coolbeans', fn (): Connector => new Connector($this->app->runningInConsole()));
         });
         $this->app->extend('queue.failer', fn (object $rows, $app): FailedJobs => new FailedJobs($rows, $app));
         // Laravel 8 binds the command under the first name.

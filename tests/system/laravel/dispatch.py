@@ -150,24 +150,29 @@ def a_dispatch_gives_up_before_a_worker(options):
         app.connect(address)
         with app.holding("last"):
             with app.holding("first"):
+                app.connection.pop("timeout", None)
+                app.start("command", "eval", code, HOLD="first")
+                app.start("web", "eval", code, HOLD="last", APP_RUNNING_IN_CONSOLE="false")
                 app.connection["timeout"] = 600
                 app.start("patient", "eval", code, HOLD="first")
                 app.connection["timeout"] = 1
                 app.start("worker", "eval", code, HOLD="first", WORKS=1)
                 app.start("producer", "eval", code, HOLD="last")
-                app.wait_for("held first", 2)
-                app.wait_for("held last")
+                app.wait_for("held first", 3)
+                app.wait_for("held last", 2)
                 app.c.signal("plain", signal.SIGSTOP)
-            app.wait_for("sending", 2)
+            app.wait_for("sending", 3)
             began = time.monotonic()
         printed = app.wait("producer", fails=True)
         waited = time.monotonic() - began
+        app.wait("web", fails=True)
         app.c.signal("plain", signal.SIGCONT)
         check(10 <= waited < 50, f"the dispatch failed after {waited:.1f} s")
         check("ConnectionFailed" in printed and "may exist" in printed, printed)
         app.wait("worker")
         app.wait("patient")
-        equal(sorted(app.work()), ["run first"] * 2 + ["run second"] * 3, "the runs, with the put that had no reply")
+        app.wait("command")
+        equal(sorted(app.work()), ["run first"] * 4 + ["run second"] * 5, "the runs, with the puts that had no reply")
 
 
 def block_for_waits_only_without_jobs(options):
