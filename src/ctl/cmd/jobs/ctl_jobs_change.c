@@ -227,7 +227,8 @@ static enum cli_exit run_kick(struct cli *cli)
     if (!selection_parse(cli, &o->selection, tube, &s)) {
         return CLI_USAGE;
     }
-    if (o->selection.state != NULL && s.state != CB_STATE_BURIED && s.state != CB_STATE_DELAYED) {
+    bool has_filter = has_ids ? s.state != 0 : o->selection.state != NULL; /* 0 is also `any` */
+    if (has_filter && s.state != CB_STATE_BURIED && s.state != CB_STATE_DELAYED) {
         return cli_usage(cli, "--state must be buried or delayed");
     }
     if (has_ids) {
