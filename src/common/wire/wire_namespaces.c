@@ -37,6 +37,7 @@ static const struct wire_field row_fields[] = {
     [7] = WIRE_FIELD(wire_namespace_row, watches),
     [8] = WIRE_FIELD(wire_namespace_row, connections),
     [9] = WIRE_FIELD(wire_namespace_row, remembered_puts),
+    [10] = WIRE_FIELD(wire_namespace_row, idle),
 };
 static const struct wire_table row = WIRE_TABLE(namespace_row, row_fields, check_row);
 

@@ -19,6 +19,7 @@ struct wire_namespace_row {
     struct cb_span name;
     uint64_t jobs, bytes, max_jobs, max_bytes;
     uint64_t tubes, watches, connections, remembered_puts;
+    bool idle;
 };
 
 struct wire_namespace_page {

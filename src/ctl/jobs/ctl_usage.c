@@ -48,12 +48,16 @@ static json_t *row_json(const struct wire_namespace_row *row)
     ctl_json_set_number(o, "watches", row->watches);
     ctl_json_set_number(o, "connections", row->connections);
     ctl_json_set_number(o, "remembered_puts", row->remembered_puts);
+    ctl_json_set(o, "idle", json_boolean(row->idle));
     return o;
 }
 
 static int compare_sizes(const void *a, const void *b)
 {
     const struct wire_namespace_row *x = a, *y = b;
+    if (x->idle != y->idle) {
+        return x->idle - y->idle;
+    }
     return x->jobs != y->jobs ? (x->jobs < y->jobs) - (x->jobs > y->jobs)
                               : cb_schedule_compare_names(x->name, y->name);
 }

@@ -4,8 +4,8 @@
 #include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_schedule.h"
 
-/* No namespace can be removed from the state, so one that nobody uses is only left out. */
-static bool is_retired(const struct jsm *m, const struct jsm_namespace_usage *u)
+/* No namespace can be removed from the state, so displays leave out one that nobody uses. */
+static bool is_idle(const struct jsm *m, const struct jsm_namespace_usage *u)
 {
     const struct cb_policies *set = jsm_read_policies(m);
     bool is_used = u->name.len == 0 || u->jobs + u->connections + u->watches > 0 ||
@@ -24,7 +24,7 @@ void jobs_page_of_namespaces(const struct jsm *machine, struct cb_span only, str
     struct wire_namespace_page page = {0};
     for (uint32_t i = 0; i < jsm_namespace_usage_count(machine); i++) {
         const struct jsm_namespace_usage u = jsm_namespace_usage_at(machine, i);
-        if (only.len > 0 ? !cb_span_eq(u.name, only) : is_retired(machine, &u)) {
+        if (only.len > 0 && !cb_span_eq(u.name, only)) {
             continue;
         }
         if (page.n_namespaces == WIRE_NAMESPACE_ROWS_MAX) {
@@ -41,10 +41,8 @@ void jobs_page_of_namespaces(const struct jsm *machine, struct cb_span only, str
             .watches = u.watches,
             .connections = u.connections,
             .remembered_puts = u.remembered_puts,
+            .idle = is_idle(machine, &u),
         };
-    }
-    if (only.len == 0 && page.n_namespaces == 1 && page.namespaces[0].name.len == 0) {
-        page.n_namespaces = 0;
     }
     wire_namespace_page_encode(&page, out);
     wire_namespace_page_fini(&page);

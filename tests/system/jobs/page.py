@@ -297,11 +297,14 @@ def running_early(page, client, url):
 
 
 def namespaces(page, tool, url):
+    for cap in "1", "none":
+        tool("namespace", "set", "retired", f"max-jobs={cap}")
     tool("namespace", "set", "shop", "max-jobs=2", "max-bytes=1m")
     jobs = [tool("put", "shop/mail", body).stdout.strip() for body in "ab"]
     page.get(url)
     for text in "2 of 2", "2 B of 1 MiB", "full":
         page.sees("#namespace-rows", text)
+    check("retired" not in page.find("#namespace-rows").text, "an idle namespace is shown")
     page.screen(360, 740)
     check_fits(page)
     page.screen(1280, 720)

@@ -121,11 +121,14 @@ def a_retired_namespace_is_omitted(options):
         shop("pause", "reports", "7d")
 
         def listed():
-            return [row["name"] for row in tool.json("namespace", "list")["namespaces"]]
+            return tool.text("namespace", "list")
         check("shop" in listed(), "the namespace is not listed")
         for command in manual.block("docs/operations/namespaces.md#retire-a-namespace").text.splitlines():
             tool(*command.split()[1:])
         until("the namespace is omitted", 10, lambda: "shop" not in listed())
+        rows = tool.json("namespace", "list")["namespaces"]
+        equal({row["name"]: row["idle"] for row in rows}, {None: False, "shop": True}, "the namespaces in JSON")
+        check("shop" in shop.text("namespace", "list"), "a selected namespace is omitted")
 
 
 def actions(c, who):

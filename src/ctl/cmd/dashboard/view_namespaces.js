@@ -29,8 +29,10 @@ export default {
   enter: () => ($("namespaces").hidden = true), // until some are known to exist
   load: () => api("GET", "namespaces"),
   draw(_overview, { namespaces, omitted }) {
-    $("namespaces").hidden = !namespaces.length;
-    drawRows($("namespace-rows"), "namespace-row", namespaces, ({ name }) => name ?? "", drawNamespace);
-    setText($("namespaces-note"), omitted ? `'coolbeans namespace list' also lists ${count(omitted, "smaller namespace")}.` : "");
+    const used = namespaces.filter(({ idle }) => !idle);
+    const hasMore = omitted && used.length === namespaces.length; // idle ones come last
+    $("namespaces").hidden = !used.some(({ name }) => name);
+    drawRows($("namespace-rows"), "namespace-row", used, ({ name }) => name ?? "", drawNamespace);
+    setText($("namespaces-note"), hasMore ? `'coolbeans namespace list' also lists ${count(omitted, "smaller namespace")}.` : "");
   },
 };

@@ -140,18 +140,28 @@ static void append_row(struct cb_buf *out, const struct wire_namespace_row *row)
                   row->watches, row->connections);
 }
 
+static bool is_shown(const struct cli *cli, const struct wire_namespace_row *row)
+{
+    return !row->idle || cli->ns != NULL;
+}
+
 static void print_table(struct cli *cli, const struct wire_namespace_page *page)
 {
     struct cli_table table = {.align = "<>"};
-    if (page->n_namespaces == 0) {
-        fprintf(stderr, "%s has had a client, a cap, an import or a restore yet.\n",
-                cli->ns != NULL ? "No namespace of this name" : "No namespace");
+    bool has_rows = false;
+    for (uint32_t i = 0; i < page->n_namespaces; i++) {
+        has_rows |= page->namespaces[i].name.len > 0 && is_shown(cli, &page->namespaces[i]);
+    }
+    if (!has_rows && page->omitted == 0) {
+        fprintf(stderr, "No namespace %sis in use.\n", cli->ns != NULL ? "of this name " : "");
         return;
     }
     cb_buf_append_str(&table.rows,
                       "NAMESPACE\tJOBS\tMAX-JOBS\tBYTES\tMAX-BYTES\tTUBES\tWATCHES\tCONNECTIONS\n");
     for (uint32_t i = 0; i < page->n_namespaces; i++) {
-        append_row(&table.rows, &page->namespaces[i]);
+        if (is_shown(cli, &page->namespaces[i])) {
+            append_row(&table.rows, &page->namespaces[i]);
+        }
     }
     cli_table_flush(&table, &cli->out);
     if (page->omitted > 0) {
@@ -187,7 +197,8 @@ const struct cli_command cmd_namespace_list = {
     .summary = "show what each namespace uses, and its caps",
     .description = "Lists the namespaces that have had a client, a cap, or an import or restore "
                    "with --namespace, and one row for everything outside them. A dead letter "
-                   "counts toward the namespace that it came from.",
+                   "counts toward the namespace that it came from. Only --json and --namespace "
+                   "list an idle namespace, which has no job, client, cap, policy or schedule.",
     .examples = "coolbeans namespace list",
     .effect = CLI_READS,
     .scope = CLI_SCOPED,

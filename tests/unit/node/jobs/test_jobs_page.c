@@ -148,43 +148,47 @@ static void a_team_sees_its_dead_letters_in_their_origin(void **state)
     jsm_script_destroy(s);
 }
 
-static bool lists_shop(struct jsm_script *s, const char *only)
+static bool is_shop_used(struct jsm_script *s, const char *only)
 {
     struct wire_namespace_page page = {0};
     struct cb_buf bytes = CB_BUF_NULL;
-    bool is_listed = false;
+    bool is_listed = false, is_used = false;
     jobs_page_of_namespaces(jsm_script_machine(s), cb_span_str(only), &bytes);
     assert_int_equal(wire_namespace_page_decode(&page, cb_buf_span(&bytes)), WIRE_OK);
     for (uint32_t i = 0; i < page.n_namespaces; i++) {
-        is_listed |= cb_span_eq(page.namespaces[i].name, cb_span_str("shop"));
+        if (cb_span_eq(page.namespaces[i].name, cb_span_str("shop"))) {
+            is_listed = true;
+            is_used = !page.namespaces[i].idle;
+        }
     }
+    assert_true(is_listed);
     wire_namespace_page_fini(&page);
     cb_buf_fini(&bytes);
-    return is_listed;
+    return is_used;
 }
 
-static void a_namespace_without_jobs_clients_or_settings_is_omitted(void **state)
+static void a_namespace_without_jobs_clients_or_settings_is_idle(void **state)
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
     struct cb_caps caps = {.ns = cb_span_str("shop"), .jobs = 5};
     jsm_script_run(s, "level 7; c1> namespace shop; c1> use shop/default; c1> watch shop/default");
-    assert_true(lists_shop(s, ""));
+    assert_true(is_shop_used(s, ""));
     jsm_script_run(s, "c1> put 0 0 60 x; c1> close");
-    assert_true(lists_shop(s, ""));
+    assert_true(is_shop_used(s, ""));
     jsm_script_run(s, "c2> delete 1");
-    assert_false(lists_shop(s, ""));
-    assert_true(lists_shop(s, "shop"));
+    assert_false(is_shop_used(s, ""));
+    assert_false(is_shop_used(s, "shop"));
 
     set(s, POLICY_OF("shop/a", KEY(MAX_ATTEMPTS) = N(1)));
-    assert_true(lists_shop(s, ""));
+    assert_true(is_shop_used(s, ""));
     set(s, POLICY_OF("*", KEY(MAX_ATTEMPTS) = N(1)));
-    assert_false(lists_shop(s, ""));
+    assert_false(is_shop_used(s, ""));
     (void)operate(s, cb_caps_command(&caps, CB_CAPS_JOBS));
-    assert_true(lists_shop(s, ""));
+    assert_true(is_shop_used(s, ""));
     caps.jobs = 0;
     (void)operate(s, cb_caps_command(&caps, CB_CAPS_JOBS));
-    assert_false(lists_shop(s, ""));
+    assert_false(is_shop_used(s, ""));
     jsm_script_destroy(s);
 }
 
@@ -292,7 +296,7 @@ int main(void)
         cmocka_unit_test(a_tube_stays_listed_while_its_runs_are_recent),
         cmocka_unit_test(a_tube_has_the_bytes_of_its_jobs_in_all_states),
         cmocka_unit_test(a_team_sees_its_dead_letters_in_their_origin),
-        cmocka_unit_test(a_namespace_without_jobs_clients_or_settings_is_omitted),
+        cmocka_unit_test(a_namespace_without_jobs_clients_or_settings_is_idle),
         cmocka_unit_test(a_page_waits_for_bodies_without_the_machine),
         cmocka_unit_test(a_page_of_schedules_begins_at_the_name_that_its_reader_sees),
         cmocka_unit_test(queries_out_of_range_are_refused),
