@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Checks `coolbeans serve` as a replacement for one beanstalkd: options, supervision and the import of a binlog."""
 
+import contextlib
 import os
 import pathlib
 import re
@@ -308,7 +309,10 @@ def switches_to_another_user(options):
         address = serve.start(c, "serve", "-u", "nobody", "-b", shared / "data", "-l", "127.0.0.1", "-p", 80)
         with connect(address) as client:
             client.put(b"job")
-        owners = {path.owner() for path in (shared / "data").rglob("*") if path.exists()}
+        owners = set()
+        for path in (shared / "data").rglob("*"):
+            with contextlib.suppress(FileNotFoundError):  # the node renames its new log files
+                owners.add(path.owner())
         equal(owners, {"nobody"}, "the owners of the files")
         c.stop("serve")
 
