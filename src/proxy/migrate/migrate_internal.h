@@ -33,6 +33,8 @@ bool migrate_reply_line(struct migrate_relay *r, const char *line);
 bool migrate_reply_yaml(struct migrate_relay *r, struct cb_buf *yaml);
 /* Returns whether the proxy stops and the client has no job reserved. */
 bool migrate_is_drained(const struct migrate_relay *r);
+/* Sends bytes to the client. Returns false if it has closed, or its host is gone. */
+CB_MUST_USE bool migrate_reply(struct migrate_relay *r, struct cb_span bytes);
 /* Waits until the client has one of `events`, the cluster sends something, or the relay is drained.
  * Returns false only if the cluster was first. */
 bool migrate_await_client(struct migrate_relay *r, short events);

@@ -51,7 +51,7 @@ static bool flush(struct migrate_relay *r)
             r->last_cluster_id = beanstalk_number(&r->cluster);
         }
     }
-    ok = beanstalk_send(&r->client, cb_buf_span(&replies)) && ok;
+    ok = migrate_reply(r, cb_buf_span(&replies)) && ok;
     cb_buf_fini(&replies);
     return ok;
 }

@@ -2,8 +2,10 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/sys/cb_tcp.h"
 #include "proxy/migrate/migrate_internal.h"
 #include "proxy/migrate/migrate_yaml.h"
 
@@ -76,10 +78,35 @@ bool migrate_forward(const struct migrate_relay *r, struct beanstalk *to)
     return beanstalk_send(to, cb_buf_span(&r->command)) && beanstalk_read(to);
 }
 
+/* Waits for `fds`, which begin with the client. If its host is gone, its next read or write fails.
+ * Returns false on an error. */
+static bool poll_client(struct pollfd *fds, nfds_t n, int timeout_ms)
+{
+    int n_ready = (int)TEMP_FAILURE_RETRY(poll(fds, n, timeout_ms));
+    if (fds[0].revents == 0 && cb_tcp_give_up_if_silent(fds[0].fd)) {
+        (void)shutdown(fds[0].fd, SHUT_RDWR);
+    }
+    return n_ready >= 0;
+}
+
+bool migrate_reply(struct migrate_relay *r, struct cb_span bytes)
+{
+    struct pollfd client = {.fd = r->client.fd, .events = POLLOUT};
+    for (size_t at = 0; at < bytes.len;) {
+        ssize_t n = send(client.fd, bytes.ptr + at, bytes.len - at, MSG_NOSIGNAL | MSG_DONTWAIT);
+        if (n >= 0) {
+            at += (size_t)n;
+        } else if (errno != EAGAIN || !poll_client(&client, 1, CB_TCP_CHECK_S * 1000)) {
+            return beanstalk_close(&r->client);
+        }
+    }
+    return true;
+}
+
 /* Frees `reply`. */
 static bool reply_with(struct migrate_relay *r, struct cb_buf *reply)
 {
-    bool ok = beanstalk_send(&r->client, cb_buf_span(reply));
+    bool ok = migrate_reply(r, cb_buf_span(reply));
     cb_buf_fini(reply);
     return ok;
 }
@@ -103,7 +130,7 @@ bool migrate_reply_yaml(struct migrate_relay *r, struct cb_buf *yaml)
 
 bool migrate_reply_as(struct migrate_relay *r, const struct beanstalk *server)
 {
-    return beanstalk_send(&r->client, server->reply);
+    return migrate_reply(r, server->reply);
 }
 
 bool migrate_reply_with_offset(struct migrate_relay *r,
@@ -148,7 +175,7 @@ bool migrate_await_client(struct migrate_relay *r, short events)
         struct pollfd fds[] = {{.fd = r->client.fd, .events = events},
                                {.fd = awaits_stop ? r->shared->drain_fd : -1, .events = POLLIN},
                                {.fd = r->cluster.fd, .events = POLLIN}};
-        if (TEMP_FAILURE_RETRY(poll(fds, 3, polls_jobs ? EXPIRY_POLL_MS : -1)) < 0) {
+        if (!poll_client(fds, 3, polls_jobs ? EXPIRY_POLL_MS : CB_TCP_CHECK_S * 1000)) {
             return false;
         }
         bool has_event = fds[0].revents != 0 || (fds[1].revents != 0 && is_idle(r));

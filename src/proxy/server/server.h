@@ -67,7 +67,7 @@ void server_set_relay(struct server *s, int (*adopt)(void *data, int client), vo
 void server_start(struct server *s, struct engine *engine);
 /* At the end of a turn of the loop: writes answers, closes what is to be closed. */
 void server_flush(struct server *s);
-/* Closes handshakes and drained clients that have timed out. Call it about once a second. */
+/* Closes handshakes, drained clients and silent hosts at their timeouts. Call it once a second. */
 void server_tick(struct server *s);
 /* Accepts no more. */
 void server_stop_listening(struct server *s);

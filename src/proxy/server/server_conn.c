@@ -4,11 +4,8 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_tcp.h"
 #include "proxy/server/server_internal.h"
-
-/* A client's host that is gone is noticed after this and a few probes; beanstalkd leaves it at the
- * system's two hours. */
-#define KEEPALIVE_S 60
 
 static uint64_t now(const struct server_conn *c)
 {
@@ -56,6 +53,20 @@ void server_conn_dismiss(struct server_conn *c)
         engine_client_dismiss(c->client);
     }
     server_conn_close(c);
+}
+
+void server_conns_close_silent(struct server *s)
+{
+    s->check_phase = (s->check_phase + 1) % CB_TCP_CHECK_S;
+    CB_LIST_FOREACH_SAFE(it, tmp, &s->conns)
+    {
+        struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
+        int fd = server_handle_fd(&c->h);
+        if (fd % CB_TCP_CHECK_S == s->check_phase && cb_tcp_give_up_if_silent(fd)) {
+            c->has_failed = true;
+            server_conn_close(c);
+        }
+    }
 }
 
 /* ---- reading ---- */
@@ -175,7 +186,8 @@ void server_conn_accept(struct server_listener *l)
     if (!l->is_unix) {
         /* Only a hint each: a socket that is already dead refuses them, and its read says so. */
         (void)uv_tcp_nodelay(&c->h.tcp, 1);
-        (void)uv_tcp_keepalive(&c->h.tcp, 1, KEEPALIVE_S);
+        (void)uv_tcp_keepalive(&c->h.tcp, 1, CB_TCP_SILENCE_S);
+        cb_tcp_probe_often(server_handle_fd(&c->h));
     }
     if (s->adopt != NULL && (c = through_relay(c)) == NULL) {
         server_refused(s);

@@ -1,4 +1,5 @@
 /* The connections at the end of a process: drained, or handed to the next one. */
+#include "common/sys/cb_tcp.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/server/server_internal.h"
 
@@ -146,6 +147,7 @@ bool server_restore(struct server *s, int fd, struct cb_reader *in)
         server_conn_dismiss(c);
     } else {
         c->is_restored = true;
+        cb_tcp_probe_often(fd); /* 0.6.0 and older did not */
         engine_client_limit(c->client, &l->port.scope);
         if (s->adopt != NULL) {
             engine_client_watch_jobs(c->client, server_now(s)); /* for lacks_relay */

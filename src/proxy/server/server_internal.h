@@ -68,6 +68,7 @@ struct server {
     struct server_ring *ring; /* NULL: io_uring is not available */
     struct server_counters counters;
     uint32_t n_handles; /* listeners and connections that libuv still knows */
+    int check_phase;    /* spreads the checks for silent hosts over the ticks */
     bool destroying;
     void (*destroyed)(void *ctx);
     void *destroyed_ctx;
@@ -114,6 +115,8 @@ void server_conn_flush(struct server_conn *c);
 /* Sends the output of several marked connections at once. They stay marked. */
 void server_conns_send(struct server *s);
 void server_conn_close(struct server_conn *c);
+/* Closes the clients whose host is gone. Call it about once a second. */
+void server_conns_close_silent(struct server *s);
 /* Closes it without counting its jobs as failed. */
 void server_conn_dismiss(struct server_conn *c);
 

@@ -85,6 +85,7 @@ void server_tick(struct server *s)
 {
     unsigned n_late = 0;
     server_tls_tick(s);
+    server_conns_close_silent(s);
     CB_LIST_FOREACH_SAFE(it, tmp, &s->draining)
     {
         struct server_conn *c = CB_CONTAINER(it, struct server_conn, draining);

@@ -14,6 +14,7 @@ block here. The test itself is at 10.88.0.1. `net` also serves as the options fo
 
 import contextlib
 import collections
+import ctypes
 import os
 import pathlib
 import select
@@ -98,6 +99,17 @@ class Host:
         shell(*lines, prefix=self.enter)
 
     # ---- the network ----
+
+    @contextlib.contextmanager
+    def network(self):
+        """Sockets that this thread creates in the block belong to the host."""
+        with open("/proc/thread-self/ns/net", "rb") as own, open(f"/proc/{self.first.pid}/ns/net", "rb") as other:
+            setns = ctypes.CDLL(None).setns
+            check(setns(other.fileno(), 0) == 0, "cannot enter the host's network")
+            try:
+                yield
+            finally:
+                setns(own.fileno(), 0)
 
     def slow(self, rate):
         """Bounds what the host sends, and what it gets, to a rate such as 5mbit."""
