@@ -7,6 +7,7 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_dialer.h"
 #include "common/tls/tls.h"
@@ -197,7 +198,7 @@ static void tick_calls(const struct cb_list *calls, bool moves)
         c->waited_ticks++;
         if (c->stream == NULL) {
             struct rpc_unary *u = unary_of(c);
-            u->moved_ns = moves ? now : u->moved_ns;
+            u->moved_ns = moves ? now : cb_max(u->moved_ns, rpc_client_progress_ns(c->client));
             if (u->silence_ns != 0 && now - u->moved_ns > u->silence_ns) {
                 abort_unary(u, RPC_DEADLINE_EXCEEDED, "no data was received");
             }
@@ -228,6 +229,7 @@ struct rpc_client *rpc_client_create(struct rpc *rpc, const struct rpc_client_co
         .tls = rpc_tls(),
         .keepalive_ms = config->keepalive_ms != 0 ? config->keepalive_ms : KEEPALIVE_MS,
         .timeout_ms = config->connect_timeout_ms,
+        .patience_ms = config->patience_ms,
         .changed = advance,
         .ctx = client,
     };
@@ -243,6 +245,16 @@ struct rpc_client *rpc_client_create(struct rpc *rpc, const struct rpc_client_co
     cb_list_init(&client->running);
     rpc_object_opened(rpc);
     return client;
+}
+
+uint64_t rpc_client_progress_ns(const struct rpc_client *client)
+{
+    return client->dialer.current != NULL ? client->dialer.current->progress_ns : 0;
+}
+
+bool rpc_client_is_established(const struct rpc_client *client)
+{
+    return client->dialer.current != NULL && client->dialer.current->state == RPC_CONN_ESTABLISHED;
 }
 
 bool rpc_client_reconnect(struct rpc_client *client)

@@ -31,6 +31,7 @@ struct rpc_client_config {
     const char *target;          /* "host:port", a valid cb_addr with a port; copied */
     uint32_t keepalive_ms;       /* 0: 500; at least 100, which is what our servers allow */
     uint32_t connect_timeout_ms; /* 0: 1500, at least 100; until the server has spoken */
+    uint32_t patience_ms;        /* raises that timeout once TCP has connected */
     /* More than pings has moved on the connection in the last tenth of a second, in either
      * direction; while calls or streams are open. NULL: nobody asks. */
     void (*moves)(void *ctx);
@@ -51,7 +52,7 @@ struct rpc_unary *rpc_client_call(struct rpc_client *client,
                                   rpc_unary_fn done,
                                   void *ctx);
 /* The same for an answer that may be large: the time runs only while no data moves on the
- * connection. */
+ * connection. Each step of connecting restarts it too. */
 struct rpc_unary *rpc_client_fetch(struct rpc_client *client,
                                    const char *path,
                                    struct cb_buf *request,
@@ -67,6 +68,11 @@ struct rpc_stream *rpc_client_stream(struct rpc_client *client,
                                      const char *path,
                                      const struct rpc_stream_callbacks *callbacks,
                                      void *ctx);
+
+/* Returns when the connection last completed a step of connecting (by uv_hrtime), or 0. */
+uint64_t rpc_client_progress_ns(const struct rpc_client *client);
+/* Returns whether the server's process, and not only its kernel, has accepted the connection. */
+bool rpc_client_is_established(const struct rpc_client *client);
 
 /* Reports that the wrong server answered. The name is looked up again, and later calls use a new
  * connection; running calls continue on the old one. Returns false if the connection is kept: the

@@ -135,6 +135,7 @@ static void open_channel(struct rpc_conn *c, int fd, enum rpc_conn_state state)
 static void on_opened(struct rpc_pump *p)
 {
     struct rpc_conn *c = CB_CONTAINER(p, struct rpc_conn, pump);
+    c->progress_ns = uv_hrtime();
     if (cb_buf_len(&p->plain) > 0) {
         int pair[2];
         bool has_pair = rpc_pump_open_pair(pair);
@@ -152,6 +153,7 @@ static void on_connect(uv_connect_t *request, int status)
     if (c->pump.is_closing) {
         return;
     }
+    c->progress_ns = status == 0 ? uv_hrtime() : 0;
     if (status != 0) {
         fail_to_connect(c, uv_strerror(status));
     } else if (c->is_encrypted) {
@@ -262,6 +264,9 @@ bool rpc_conn_tick(struct rpc_conn *c)
     uint32_t timeout_ms = c->config->timeout_ms != 0 ? c->config->timeout_ms : usual_ms;
     if (c->pump.tls != NULL) {
         timeout_ms <<= c->config->handshake_doublings;
+    }
+    if (c->progress_ns != 0 && timeout_ms < c->config->patience_ms) {
+        timeout_ms = c->config->patience_ms;
     }
     if (c->state < RPC_CONN_ESTABLISHED && ++c->ticks > timeout_ms / RPC_TICK_MS) {
         c->has_timed_out = true;

@@ -27,6 +27,7 @@ struct rpc_conn_config {
     char target[CB_ADDRESS_MAX];
     uint32_t keepalive_ms;
     uint32_t timeout_ms;          /* until it is established; 0: the default */
+    uint32_t patience_ms;         /* raises that timeout once TCP has connected */
     unsigned handshake_doublings; /* of that timeout, once a TLS handshake has started */
     bool follows_silence;         /* the last connection was closed because the node was silent */
     /* Called from the loop after a socket event has changed the state. */
@@ -46,7 +47,8 @@ struct rpc_conn {
     grpc_channel *channel;
     struct rpc_pump pump; /* without TLS it only holds the socket */
     uv_connect_t connect;
-    unsigned refs; /* the owner and the pump */
+    unsigned refs;        /* the owner and the pump */
+    uint64_t progress_ns; /* the last completed step of connecting; 0: TCP has not connected */
     unsigned ticks;
     unsigned silent_ticks;
     unsigned overload_ticks;  /* until the node no longer counts as overloaded */

@@ -168,6 +168,11 @@ parse(struct cli *cli, const struct cb_options *spec, int argc, char **argv, int
     bool *given = cli->given;
     enum cb_options_result r = cb_options_parse_flags(spec, argc, argv, cli, given, &cli->error);
     *first = optind;
+    for (size_t i = 0; i < spec->count; i++) {
+        if (given[i] && spec->options[i].offset == offsetof(struct cli, timeout_ns)) {
+            cli->given_timeout_ns = cli->timeout_ns;
+        }
+    }
     bool ok = r != CB_OPTIONS_OK ||
               ((!cli->command->reads_environment ||
                 cb_config_take_environment(spec, "COOLBEANS_", given, cli, &cli->error)) &&

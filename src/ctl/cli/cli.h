@@ -87,6 +87,7 @@ struct cli {
     const char *nodes, *proxy, *dir; /* NULL if not given */
     const char *ns;                  /* a valid namespace, or NULL */
     uint64_t timeout_ns;
+    uint64_t given_timeout_ns; /* 0 unless the command line has the shared --timeout */
     bool json, yes;
     bool given[CLI_OPTIONS_MAX]; /* see cli_has_flag */
 

@@ -27,7 +27,7 @@ enum rpc_code ctl_identify(const char *address, struct wire_identify_reply *out)
     struct cb_buf request = CB_BUF_NULL;
     struct ctl_rpc node;
     wire_identify_request_encode(&q, &request);
-    ctl_rpc_open(&node, address, CTL_RPC_DEADLINE, IDENTIFY_TIMEOUT_NS);
+    ctl_rpc_open(&node, address, CTL_RPC_SILENCE, IDENTIFY_TIMEOUT_NS);
     if (ctl_rpc_call(&node, IDENTIFY_PATH, cb_buf_span(&request)) &&
         wire_identify_reply_decode(out, cb_buf_span(&node.reply)) != WIRE_OK) {
         node.code = RPC_UNKNOWN;

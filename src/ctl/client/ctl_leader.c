@@ -24,8 +24,9 @@ struct ctl_leader {
     /* The search for a leader. */
     uint64_t until_ns;
     unsigned n_tried;
-    struct cb_buf trouble; /* the last failure, other than that a node does not lead */
-    bool has_tls_failure;  /* then `trouble` keeps that one */
+    bool has_slow_node, has_waited; /* see connect_to_slow_leader */
+    struct cb_buf trouble;          /* the last failure, other than that a node does not lead */
+    bool has_tls_failure;           /* then `trouble` keeps that one */
 
     /* The stream that is followed. */
     ctl_rpc_message_fn take;
@@ -34,24 +35,27 @@ struct ctl_leader {
 
 /* ---- one node ---- */
 
-static void connect_to(struct ctl_leader *l, unsigned at)
+static void connect_to(struct ctl_leader *l, unsigned at, enum ctl_rpc_limit limit)
 {
     l->at = at;
-    ctl_rpc_open(&l->node, l->addresses[at], CTL_RPC_SILENCE, SILENCE_NS);
+    ctl_rpc_open(&l->node, l->addresses[at], limit, SILENCE_NS);
 }
 
-static void learn_address(struct ctl_leader *l, struct cb_span address)
+/* Returns its index, or l->n if it is invalid or the list is full. */
+static unsigned learn_address(struct ctl_leader *l, struct cb_span address)
 {
     for (unsigned i = 0; i < l->n; i++) {
         if (cb_span_eq(cb_span_str(l->addresses[i]), address)) {
-            return;
+            return i;
         }
     }
     struct cb_addr a;
+    unsigned at = l->n;
     if (l->n < ADDRESSES_MAX) {
         (void)snprintf(l->addresses[l->n], CB_ADDRESS_MAX, "%.*s", CTL_TEXT(address));
         l->n += cb_addr_parse(&a, l->addresses[l->n]) == CB_ADDR_OK && a.port != 0;
     }
+    return at;
 }
 
 const struct wire_status *ctl_leader_status(struct ctl_leader *l)
@@ -106,6 +110,28 @@ static void describe_giving_up(const struct ctl_leader *l)
     }
 }
 
+/* Gives the leader the user's --timeout, once in a search. All nodes get a short try first, so that
+ * a frozen node does not cost that time. Returns false if it has not connected. */
+static bool connect_to_slow_leader(struct ctl_leader *l)
+{
+    if (ctl_rpc_given_timeout() == 0 || l->n_tried < l->n || !l->has_slow_node || l->has_waited) {
+        return false;
+    }
+    const char *given[CB_CLUSTER_NODES_MAX];
+    for (unsigned i = 0; i < l->n_given; i++) {
+        given[i] = l->addresses[i];
+    }
+    struct ctl_status s;
+    ctl_status_ask(&s, given, l->n_given, CTL_STATUS_TIMEOUT_MS);
+    const struct ctl_member *leader = ctl_status_leader(&s);
+    unsigned at = leader != NULL ? learn_address(l, cb_span_str(leader->dialed)) : l->n;
+    l->has_waited = at < l->n;
+    if (l->has_waited) {
+        connect_to(l, at, CTL_RPC_SILENCE);
+    }
+    return l->has_waited;
+}
+
 /* After a failure: turns to the next node. False when that is of no use any more. */
 static bool try_another(struct ctl_leader *l)
 {
@@ -116,8 +142,9 @@ static bool try_another(struct ctl_leader *l)
     if (l->n_tried++ == 0) {
         l->until_ns = uv_hrtime() + l->timeout_ns;
         cb_buf_clear(&l->trouble);
-        l->has_tls_failure = false;
+        l->has_tls_failure = l->has_slow_node = l->has_waited = false;
     }
+    l->has_slow_node |= l->node.ended_ns - l->node.started_ns >= CB_NS_PER_S;
     if (strcmp(l->node.message, WIRE_JOBS_NOT_LEADER) == 0) {
         (void)ctl_leader_status(l); /* for the addresses of the others */
     } else if (!l->has_tls_failure) {
@@ -128,7 +155,10 @@ static bool try_another(struct ctl_leader *l)
         cb_buf_append_str(&l->trouble, ")");
     }
     ctl_rpc_close(&l->node);
-    connect_to(l, (l->at + 1) % l->n);
+    if (connect_to_slow_leader(l)) {
+        return true;
+    }
+    connect_to(l, (l->at + 1) % l->n, CTL_RPC_PROBE);
     if (l->n_tried >= l->n && uv_hrtime() >= l->until_ns) {
         describe_giving_up(l);
         return false;
@@ -214,7 +244,7 @@ struct ctl_leader *ctl_leader_open(const struct ctl_targets *targets, struct cb_
     l->cluster = targets->cluster;
     l->timeout_ns = targets->timeout_ns;
     l->error = error;
-    connect_to(l, 0);
+    connect_to(l, 0, CTL_RPC_PROBE);
     return l;
 }
 

@@ -38,7 +38,7 @@ static bool has_moved(const struct ctl_status *s, const struct ctl_member *m, un
     }
     struct wire_status there = {0};
     bool is_there =
-        ctl_status_fetch(m->grpc, timeout_ms * CB_NS_PER_MS, &there) && there.id == m->id;
+        ctl_status_probe(m->grpc, timeout_ms * CB_NS_PER_MS, &there) && there.id == m->id;
     wire_status_fini(&there);
     return !is_there;
 }

@@ -10,6 +10,7 @@
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_leader.h"
 #include "ctl/client/ctl_proxy.h"
+#include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/local/ctl_cluster.h"
 #include "ctl/local/ctl_served.h"
@@ -198,17 +199,20 @@ static bool learn_cluster_id(struct resolver *r)
         return true;
     }
     for (unsigned i = 0; i < t->n && t->cluster == 0; i++) {
-        t->cluster = ctl_status_fetch(t->v[i], NODE_TIMEOUT_NS, &status) ? status.cluster : 0;
+        t->cluster = ctl_status_probe(t->v[i], NODE_TIMEOUT_NS, &status) ? status.cluster : 0;
     }
     /* Querying every node would make each command wait for one that is unreachable. */
     bool is_doubtful = t->cluster != 0 && t->n > 1 && !lists_all(&status, t);
     wire_status_fini(&status);
-    if (!is_doubtful || r->cli->command->effect == CLI_READS) {
+    bool is_change = r->cli->command->effect != CLI_READS;
+    bool may_be_slow = t->cluster == 0 && r->cli->given_timeout_ns != 0;
+    if (!(is_doubtful && is_change) && !may_be_slow) {
         return true;
     }
     struct ctl_status all;
     ctl_status_ask(&all, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
-    return ctl_is_one_cluster(&all, &r->cli->error);
+    t->cluster = may_be_slow ? all.cluster : t->cluster;
+    return !is_change || ctl_is_one_cluster(&all, &r->cli->error);
 }
 
 /* A change goes to the nodes at the proxy's addresses. After a recovery they can belong to a new
@@ -432,6 +436,7 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
     struct resolver *r = cli_own(cli, sizeof(*r), resolver_fini);
     CB_ASSERT(c->needs != 0);
     r->cli = cli;
+    ctl_rpc_set_given_timeout(cli->given_timeout_ns);
     r->targets.timeout_ns = cli->timeout_ns;
     r->targets.ns = c->scope == CLI_SCOPED ? cli->ns : NULL;
     r->identity = ctl_installed_identity();

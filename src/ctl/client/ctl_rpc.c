@@ -7,6 +7,7 @@
 static uv_loop_t loop;
 static uv_timer_t timer;
 static struct rpc *runtime;
+static uint64_t given_timeout_ns;
 
 static void start_runtime(void)
 {
@@ -30,18 +31,33 @@ static void run_until(const bool *is_done)
     }
 }
 
+void ctl_rpc_set_given_timeout(uint64_t ns)
+{
+    given_timeout_ns = ns;
+}
+
+uint64_t ctl_rpc_given_timeout(void)
+{
+    return given_timeout_ns;
+}
+
 void ctl_rpc_open(struct ctl_rpc *c,
                   const char *address,
                   enum ctl_rpc_limit limit,
                   uint64_t timeout_ns)
 {
     start_runtime();
-    *c = (struct ctl_rpc){.limit = limit, .timeout_ns = timeout_ns};
-    uint64_t keepalive_ms =
-        limit == CTL_RPC_PATIENT ? cb_clamp(timeout_ns / CB_NS_PER_MS, 1000, INT32_MAX) : 0;
-    c->client = rpc_client_create(
-        runtime,
-        &(struct rpc_client_config){.target = address, .keepalive_ms = (uint32_t)keepalive_ms});
+    uint64_t patience_ns = limit == CTL_RPC_PROBE ? 0 : given_timeout_ns;
+    *c = (struct ctl_rpc){.limit = limit, .timeout_ns = cb_max(timeout_ns, patience_ns)};
+    /* A change must be resent soon if its leader freezes, however long the user would wait. */
+    uint64_t keepalive_ns = limit == CTL_RPC_DEADLINE  ? cb_min(timeout_ns, patience_ns)
+                            : limit == CTL_RPC_PATIENT ? cb_max(c->timeout_ns, CB_NS_PER_S)
+                                                       : patience_ns;
+    const struct rpc_client_config config = {.target = address,
+                                             .keepalive_ms =
+                                                 (uint32_t)(keepalive_ns / CB_NS_PER_MS),
+                                             .patience_ms = (uint32_t)(patience_ns / CB_NS_PER_MS)};
+    c->client = rpc_client_create(runtime, &config);
 }
 
 void ctl_rpc_close(struct ctl_rpc *c)
@@ -83,8 +99,9 @@ static struct cb_buf begin(struct ctl_rpc *c, struct cb_span request)
 void ctl_rpc_start(struct ctl_rpc *c, const char *path, struct cb_span request)
 {
     struct cb_buf copy = begin(c, request);
-    (void)(c->limit == CTL_RPC_SILENCE ? rpc_client_fetch : rpc_client_call)(
-        c->client, path, &copy, c->timeout_ns, on_reply, c);
+    (void)(c->limit == CTL_RPC_SILENCE || c->limit == CTL_RPC_PROBE
+               ? rpc_client_fetch
+               : rpc_client_call)(c->client, path, &copy, c->timeout_ns, on_reply, c);
     cb_buf_fini(&copy);
 }
 
@@ -201,6 +218,17 @@ void ctl_rpc_sleep(uint64_t ms)
     CB_ASSERT(uv_timer_start(&timer, on_timer, ms, 0) == 0);
     run_until(&is_over);
     timer.data = NULL;
+}
+
+bool ctl_rpc_wait_briefly(struct ctl_rpc *c, uint64_t connect_ns, uint64_t reply_ns)
+{
+    /* The call's own ticks wake the loop. */
+    while (!c->is_done &&
+           uv_hrtime() < cb_max(c->started_ns, rpc_client_progress_ns(c->client)) +
+                             (rpc_client_is_established(c->client) ? reply_ns : connect_ns)) {
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    }
+    return c->is_done;
 }
 
 void ctl_rpc_shutdown(void)

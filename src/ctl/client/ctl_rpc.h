@@ -13,7 +13,8 @@
 
 enum ctl_rpc_limit {
     CTL_RPC_DEADLINE, /* the timeout limits a call's duration */
-    CTL_RPC_SILENCE,  /* it limits the time without data, for replies that may be large */
+    CTL_RPC_SILENCE,  /* it limits the time without progress, for large replies and far nodes */
+    CTL_RPC_PROBE,    /* the same without the user's timeout, while another node may do as well */
     CTL_RPC_PATIENT,  /* as the first, but a silent node is not given up before then */
 };
 
@@ -37,6 +38,10 @@ struct ctl_rpc {
     uint64_t started_ns, ended_ns;       /* by uv_hrtime */
 };
 
+/* Sets the --timeout that the user gave, or 0. It raises the limits of later connections. */
+void ctl_rpc_set_given_timeout(uint64_t ns);
+uint64_t ctl_rpc_given_timeout(void);
+
 /* `address` is a valid HOST:PORT. The first call connects. */
 void ctl_rpc_open(struct ctl_rpc *c,
                   const char *address,
@@ -49,6 +54,9 @@ bool ctl_rpc_call(struct ctl_rpc *c, const char *path, struct cb_span request);
 /* The two halves of ctl_rpc_call, for calling several nodes at once. */
 void ctl_rpc_start(struct ctl_rpc *c, const char *path, struct cb_span request);
 bool ctl_rpc_wait(struct ctl_rpc *c);
+/* Waits until the call ends, or has made no progress for a time: `connect_ns` until the node's
+ * process has accepted the connection, then `reply_ns`. Returns false if the call still runs. */
+bool ctl_rpc_wait_briefly(struct ctl_rpc *c, uint64_t connect_ns, uint64_t reply_ns);
 /* Passes a stream's messages to `take`. Returns true if `take` ended the stream. */
 bool ctl_rpc_follow(struct ctl_rpc *c,
                     const char *path,

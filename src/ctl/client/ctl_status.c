@@ -3,6 +3,7 @@
 #include <string.h>
 #include <uv.h>
 
+#include "common/base/cb_math.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_rpc.h"
@@ -10,6 +11,16 @@
 /* The leader knows by then that a member is silent. */
 #define DISPUTE_NS (3 * CB_NS_PER_S)
 #define DISPUTE_PAUSE_MS 250
+/* Limits the wait for an unhealthy member's process to accept a connection. */
+#define ACCEPT_NS (1500 * CB_NS_PER_MS)
+
+/* The request to the member with the same index. */
+struct request {
+    struct ctl_rpc rpc;
+    char address[CB_ADDRESS_MAX];
+    bool is_pending; /* it had not ended when the last pass read it */
+    bool is_late;    /* it has outlasted a pass, so later passes do not send it again */
+};
 
 static void copy_text(char *out, size_t cap, struct cb_span s)
 {
@@ -85,15 +96,16 @@ static void take_reply(struct ctl_member *m, const struct wire_status *r)
 }
 
 /* Leaves `reply` empty if the call fails. */
-static void wait_for_reply(struct ctl_rpc *call, struct ctl_member *m, struct wire_status *reply)
+static void read_reply(const struct ctl_rpc *call, struct ctl_member *m, struct wire_status *reply)
 {
-    if (ctl_rpc_wait(call) && wire_status_decode(reply, cb_buf_span(&call->reply)) == WIRE_OK) {
+    if (call->is_done && call->code == RPC_OK &&
+        wire_status_decode(reply, cb_buf_span(&call->reply)) == WIRE_OK) {
         take_reply(m, reply);
         take_clock(m, reply->wall_ms, call);
         return;
     }
     wire_status_clear(reply);
-    m->has_timed_out = call->code == RPC_DEADLINE_EXCEEDED;
+    m->has_timed_out = !call->is_done || call->code == RPC_DEADLINE_EXCEEDED;
     if (strncmp(call->message, RPC_TLS_FAILED, strlen(RPC_TLS_FAILED)) == 0) {
         memcpy(m->tls_error, call->message, sizeof(m->tls_error));
     }
@@ -164,18 +176,46 @@ static void learn(struct ctl_status *s, const struct wire_status *r, bool leads)
     }
 }
 
-/* Asks the members [first, n) and learns from their answers; that may add members. */
-static void ask_round(struct ctl_status *s, unsigned first, unsigned timeout_ms)
+static void close_request(struct request *q)
 {
-    struct ctl_rpc calls[CB_CLUSTER_NODES_MAX];
+    if (q->rpc.client != NULL) {
+        ctl_rpc_close(&q->rpc);
+    }
+    *q = (struct request){0};
+}
+
+static void send_request(struct request *q, const char *address, uint64_t timeout_ns)
+{
+    if (q->rpc.client == NULL || strcmp(q->address, address) != 0) {
+        close_request(q);
+        (void)snprintf(q->address, sizeof(q->address), "%s", address);
+        ctl_rpc_open(&q->rpc, address, CTL_RPC_SILENCE, timeout_ns);
+    }
+    if (!q->is_late) {
+        ctl_rpc_start(&q->rpc, CTL_RPC_STATUS, CB_SPAN_NULL);
+    }
+}
+
+/* Asks the members [first, n) and learns from their answers; that may add members. */
+static void
+ask_round(struct ctl_status *s, struct request *requests, unsigned first, uint64_t timeout_ns)
+{
     struct wire_status replies[CB_CLUSTER_NODES_MAX] = {0};
     unsigned n = s->n;
     for (unsigned i = first; i < n; i++) {
-        ctl_rpc_open(&calls[i], s->members[i].grpc, CTL_RPC_DEADLINE, timeout_ms * CB_NS_PER_MS);
-        ctl_rpc_start(&calls[i], CTL_RPC_STATUS, CB_SPAN_NULL);
+        send_request(&requests[i], s->members[i].grpc, timeout_ns);
+    }
+    for (struct request *q = requests + first; q < requests + n; q++) {
+        if (ctl_rpc_given_timeout() == 0) {
+            (void)ctl_rpc_wait(&q->rpc);
+        } else if (!ctl_rpc_wait_briefly(&q->rpc, cb_min(timeout_ns, ACCEPT_NS), timeout_ns) ||
+                   q->rpc.code == RPC_DEADLINE_EXCEEDED) {
+            q->is_late = true;
+        }
     }
     for (unsigned i = first; i < n; i++) {
-        wait_for_reply(&calls[i], &s->members[i], &replies[i]);
+        read_reply(&requests[i].rpc, &s->members[i], &replies[i]);
+        requests[i].is_pending = !requests[i].rpc.is_done;
     }
     for (unsigned i = first; i < n; i++) {
         if (!is_stranger(s, &replies[i])) {
@@ -183,7 +223,6 @@ static void ask_round(struct ctl_status *s, unsigned first, unsigned timeout_ms)
             learn(s, &replies[i], ctl_status_leader(s) == &s->members[i]);
         }
         wire_status_fini(&replies[i]);
-        ctl_rpc_close(&calls[i]);
     }
 }
 
@@ -224,10 +263,11 @@ static void part_strangers(struct ctl_status *s)
     }
 }
 
-void ctl_status_ask(struct ctl_status *s,
+static void ask_all(struct ctl_status *s,
+                    struct request *requests,
                     const char *const *addresses,
                     unsigned n,
-                    unsigned timeout_ms)
+                    uint64_t timeout_ns)
 {
     memset(s, 0, sizeof(*s));
     CB_ASSERT(n <= CB_CLUSTER_NODES_MAX);
@@ -238,7 +278,36 @@ void ctl_status_ask(struct ctl_status *s,
     s->n = n;
     for (unsigned first = 0; first < s->n; first = n) {
         n = s->n;
-        ask_round(s, first, timeout_ms);
+        ask_round(s, requests, first, timeout_ns);
+    }
+}
+
+/* From here a frozen member looks like a slow one, but the leader can distinguish them. Waiting for
+ * it would use up the --timeout of the command that is meant to replace it. */
+static bool expects_reply(const struct ctl_status *s, const struct request *requests)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        if (requests[i].is_pending &&
+            (s->led_term == 0 || (s->is_judged && ctl_status_is_healthy(&s->members[i])))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void ctl_status_ask(struct ctl_status *s,
+                    const char *const *addresses,
+                    unsigned n,
+                    unsigned timeout_ms)
+{
+    struct request requests[CB_CLUSTER_NODES_MAX] = {0};
+    ask_all(s, requests, addresses, n, timeout_ms * CB_NS_PER_MS);
+    while (expects_reply(s, requests)) {
+        ctl_rpc_sleep(DISPUTE_PAUSE_MS);
+        ask_all(s, requests, addresses, n, timeout_ms * CB_NS_PER_MS);
+    }
+    for (unsigned i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
+        close_request(&requests[i]);
     }
     part_strangers(s);
     ctl_status_conclude(s);
@@ -268,14 +337,25 @@ void ctl_status_ask_closely(struct ctl_status *s,
     }
 }
 
-bool ctl_status_fetch(const char *address, uint64_t timeout_ns, struct wire_status *out)
+static bool
+fetch(const char *address, enum ctl_rpc_limit limit, uint64_t timeout_ns, struct wire_status *out)
 {
     struct ctl_rpc node;
-    ctl_rpc_open(&node, address, CTL_RPC_DEADLINE, timeout_ns);
+    ctl_rpc_open(&node, address, limit, timeout_ns);
     bool ok = ctl_rpc_call(&node, CTL_RPC_STATUS, CB_SPAN_NULL) &&
               wire_status_decode(out, cb_buf_span(&node.reply)) == WIRE_OK;
     ctl_rpc_close(&node);
     return ok;
+}
+
+bool ctl_status_fetch(const char *address, uint64_t timeout_ns, struct wire_status *out)
+{
+    return fetch(address, CTL_RPC_SILENCE, timeout_ns, out);
+}
+
+bool ctl_status_probe(const char *address, uint64_t timeout_ns, struct wire_status *out)
+{
+    return fetch(address, CTL_RPC_PROBE, timeout_ns, out);
 }
 
 void ctl_status_warn_of_migration(const struct wire_status *leader)

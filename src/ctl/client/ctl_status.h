@@ -1,7 +1,7 @@
 /* Asking the nodes of a cluster for their state, all at once.
  *
  * Owns:     nothing.
- * Threads:  one; ctl_status_ask blocks up to its timeout.
+ * Threads:  one; calls block.
  * Errors:   a node that does not answer in time is a member that is not alive.
  *
  * The leader evaluates each member's health (node/health). For 0.1.0, older.h does. */
@@ -16,6 +16,7 @@
 #include "common/base/cb_limits.h"
 #include "common/wire/wire_cluster.h"
 
+/* Limits each round trip to a member: TCP, TLS and the request take four. */
 #define CTL_STATUS_TIMEOUT_MS 1000
 
 struct ctl_counter {
@@ -83,7 +84,8 @@ struct ctl_status {
     const char *given_nodes; /* the caller may set it to its --nodes, which advice then repeats */
 };
 
-/* Asks the node at each address. Members that only others know of are in the result too. */
+/* Asks the node at each address. Members that only others know of are in the result too.
+ * A member gets the user's --timeout instead of `timeout_ms`, until a leader finds it unhealthy. */
 void ctl_status_ask(struct ctl_status *s,
                     const char *const *addresses,
                     unsigned n,
@@ -141,6 +143,9 @@ const struct ctl_counter *ctl_status_counter(const struct ctl_member *m, const c
 /* Requests one node's complete status. `out` is zeroed, and needs wire_status_fini either way. */
 CB_MUST_USE bool
 ctl_status_fetch(const char *address, uint64_t timeout_ns, struct wire_status *out);
+/* The same without the user's --timeout, for a node that may be dead. */
+CB_MUST_USE bool
+ctl_status_probe(const char *address, uint64_t timeout_ns, struct wire_status *out);
 /* Warns on stderr if a proxy in the leader's status also serves jobs of a beanstalkd, which a
  * command that reads the nodes cannot see. */
 void ctl_status_warn_of_migration(const struct wire_status *leader);

@@ -30,6 +30,7 @@ class Node(grpc.GenericRpcHandler):
                        "level": 0, "level_max": 0}
         self.members, self.change, self.state = [], None, BOOTSTRAPPED
         self.problem, self.trouble, self.failure, self.counters = "", "", None, {}
+        self.delay_s = 0
         self.server.start()
 
     def service(self, details):
@@ -38,6 +39,7 @@ class Node(grpc.GenericRpcHandler):
         return answer and grpc.unary_unary_rpc_method_handler(answer)
 
     def status(self, _request, context):
+        time.sleep(self.delay_s)
         if self.failure:
             context.abort(grpc.StatusCode.UNAVAILABLE, self.failure)
         v = self.values
@@ -102,6 +104,15 @@ def the_leader_names_the_members(options):
     nodes[2].name, nodes[2].id, nodes[2].members = "n4", 4, []  # it waits to replace n3
     for given in nodes[:1], nodes[:2]:
         equal([m["name"] for m in status(options, given)["members"]], ["n1", "n2", "n3"], "the names")
+
+
+def the_timeout_applies_to_a_slow_leader(options):
+    nodes = cluster()
+    nodes[0].delay_s = 1.5
+    for n in nodes:
+        n.counters = {"compaction_pending": 0}
+        n.change = lambda: (REFUSED, "the request arrived")
+    check("the request arrived" in tool(options, nodes[1:], "compact", "n1", "--timeout=20s", code=1), "no request")
 
 
 def two_clusters_in_one_list(options):
@@ -270,4 +281,4 @@ if __name__ == "__main__":
                   one_node_by_two_names, clocks_that_differ, what_became_of_a_request, nobody_answers,
                   health_as_the_nodes_report_it, a_failed_handshake, compaction, a_move_waits_for_the_leader,
                   a_transfer_waits_for_a_member_that_has_just_started, the_leader_fails_while_a_new_node_is_checked,
-                  no_member_is_removed_for_a_node_that_is_too_old])
+                  no_member_is_removed_for_a_node_that_is_too_old, the_timeout_applies_to_a_slow_leader])

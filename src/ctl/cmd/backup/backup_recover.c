@@ -10,6 +10,7 @@
 #include "ctl/archive/overdue.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_installed.h"
+#include "ctl/client/ctl_rpc.h"
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/load_schedules.h"
 #include "ctl/cmd/backup/preflight.h"
@@ -196,6 +197,7 @@ static bool check_and_confirm(struct recovery *c)
                                                      !c->survivor.has_diverged,
                                         .assumed_lost = &r->assume_lost,
                                         .timeout_ns = r->cli->timeout_ns};
+    ctl_rpc_set_given_timeout(r->cli->given_timeout_ns);
     printf("members of the cluster %016" PRIx64 ":\n", c->survivor.cluster);
     if (!preflight_allows_recovery(&preflight, stdout, r->error)) {
         return false;

@@ -81,7 +81,7 @@ static void probe(const struct preflight *c, struct finding *found)
     struct wire_status status = {0};
     for (size_t i = 0; i < s->roster.n; i++) {
         if (s->roster.members[i].id != s->id) {
-            ctl_rpc_open(&calls[i], s->roster.members[i].grpc, CTL_RPC_DEADLINE, c->timeout_ns);
+            ctl_rpc_open(&calls[i], s->roster.members[i].grpc, CTL_RPC_SILENCE, c->timeout_ns);
             ctl_rpc_start(&calls[i], CTL_RPC_STATUS, CB_SPAN_NULL);
         }
     }
