@@ -6,7 +6,7 @@
 # usage: operate.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
 # runs: docs/INSTALL.md#three-hosts:1,2,3 #a-host-with-only-a-proxy:1,2 #jobs-on-their-own-disk
 # runs: docs/OPERATIONS.md#configure #restart-a-proxy
-# runs: docs/operations/members.md#replace-a-host:1,2,3
+# runs: docs/operations/members.md#replace-a-host:1,2,3,4
 # runs: docs/operations/monitoring.md#prometheus
 # runs: docs/SECURITY.md#renew-certificates:1,2 #tls-for-clients #changing-the-ca:1,2,3,4
 PAGE=OPERATIONS.md
@@ -113,6 +113,11 @@ replace()
     start_workers d
     for host in a b d web; do
         follow "$host" 'Replace a host' 3
+    done
+    follow web 'Replace a host' 4
+    for host in a b d; do
+        cp "$WORK/web/srv/packages/prod/revoked.crl" "$WORK/$host/srv/packages/"
+        on "$host" 'coolbeans install revoked.crl' >"$WORK/said"
     done
     wait_whole
 }

@@ -35,6 +35,8 @@ bool tls_issue_is_list(struct cb_span text);
  * `identity` or `more_cas` has signed them. Returns false if `other` has no list, or one that is
  * corrupt or of another CA. */
 bool tls_issue_merge_lists(struct cb_buf *identity, struct cb_span other, struct cb_span more_cas);
+/* Returns whether `identity` has a list of one of its own CAs that revokes the name. */
+bool tls_issue_revokes(struct cb_span identity, const char *name);
 
 /* Whether the last certificate of `a`, which tls_issue makes the CA's, is among those of `b`. */
 bool tls_issue_shares_ca(struct cb_span a, struct cb_span b);

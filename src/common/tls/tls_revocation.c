@@ -291,6 +291,22 @@ bool tls_issue_merge_lists(struct cb_buf *identity, struct cb_span other, struct
     return ok;
 }
 
+bool tls_issue_revokes(struct cb_span identity, const char *name)
+{
+    struct tls_revocation r = {0};
+    STACK_OF(X509) *cas = tls_x509_read_all(identity);
+    ASN1_INTEGER *serial = tls_revocation_serial_of(name);
+    bool is_listed = false;
+    tls_revocation_read(&r, "", identity, cas);
+    for (const struct tls_list *list = r.lists; list != NULL; list = list->next) {
+        is_listed |= has_serial(list, serial);
+    }
+    ASN1_INTEGER_free(serial);
+    tls_revocation_fini(&r);
+    tls_x509_free_all(cas);
+    return is_listed;
+}
+
 void tls_revocation_fini(struct tls_revocation *r)
 {
     while (r->lists != NULL) {

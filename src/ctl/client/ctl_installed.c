@@ -146,8 +146,7 @@ void ctl_installed_address(const char *listener, uint16_t port, char out[static 
     cb_addr_format(&a, out);
 }
 
-/* Joins the addresses on all lines with that key. An item may have the form NAME=ADDRESS. */
-static struct setting addresses_of(struct cb_span conf, const char *key)
+struct setting ctl_installed_addresses(struct cb_span conf, const char *key)
 {
     struct setting all = {""};
     while (conf.len > 0) {
@@ -174,7 +173,7 @@ static void read_proxy(struct cb_span conf, struct ctl_services *out)
     out->has_tls = settings_get(conf, "tls-cert").value[0] != '\0';
     /* Flags in proxy.env override the file, so only the running proxy knows its nodes then. */
     if (!files_exist(CB_CONFIG_DIR "/proxy.env")) {
-        out->nodes = addresses_of(conf, "nodes");
+        out->nodes = ctl_installed_addresses(conf, "nodes");
     }
 }
 
@@ -183,7 +182,7 @@ static void read_node(struct cb_span conf, struct ctl_services *out)
     ctl_installed_address(settings_get(conf, "listen").value, 0, out->nodes.value);
     out->has_tls = settings_get(conf, "tls-cert").value[0] != '\0';
     if (out->nodes.value[0] == '\0') {
-        out->nodes = addresses_of(conf, "cluster");
+        out->nodes = ctl_installed_addresses(conf, "cluster");
     }
 }
 

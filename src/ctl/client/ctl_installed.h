@@ -52,6 +52,8 @@ struct ctl_services {
 };
 
 void ctl_installed_services(struct ctl_services *out);
+/* Joins the addresses on all lines with that key. An item may have the form NAME=ADDRESS. */
+struct setting ctl_installed_addresses(struct cb_span conf, const char *key);
 /* Writes the address at which this host reaches a listener, or "" if `listener` is invalid. `port`
  * applies if it has none. */
 void ctl_installed_address(const char *listener, uint16_t port, char out[static CB_ADDRESS_MAX]);

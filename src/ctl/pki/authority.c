@@ -246,8 +246,8 @@ bool authority_save(const struct authority *a, struct cb_buf *error)
 {
     struct cb_buf text = CB_BUF_NULL;
     cb_buf_printf(&text,
-                  "# 'coolbeans cluster renew' creates bundles for these holders. Delete those "
-                  "that are gone,\n# but keep the revoked names.\n"
+                  "# 'coolbeans cluster renew' creates bundles for these holders. Revoke those "
+                  "that are gone,\n# and keep the revoked names.\n"
                   "cluster = %s\n",
                   a->cluster);
     for (const struct holder *h = a->holders; h < a->holders + a->count; h++) {

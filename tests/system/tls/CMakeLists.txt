@@ -1,6 +1,6 @@
 cb_system_test(bundles e2e)
 cb_system_test(client_tls short)
-cb_system_test(revocation e2e ARGS a_team_and_a_node check_all_run a_revocation_is_never_undone)
+cb_system_test(revocation e2e ARGS a_team_and_a_node the_quorum_is_kept check_all_run a_revocation_is_never_undone)
 cb_system_test(revocation_old long SCRIPT revocation.py RELEASES 42e8bb6f ARGS beside_the_last_release)
 cb_system_test(running e2e)
 cb_system_test(strangers e2e ARGS --connections 600 --ports grpc raft)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A revoked name loses all its bundles and connections, others notice nothing, and `doctor` shows what is left."""
-# runs: docs/SECURITY.md#revoke-a-bundle:1,2
+# runs: docs/SECURITY.md#revoke-a-bundle:1,2 #undo-a-revocation:1,2
 
 import os
 import shutil
@@ -25,12 +25,12 @@ def revoke(c, name, *words, **how):
     return c.tls.ca / "revoked.crl"
 
 
-def follow(c, number, replace):
+def follow(c, number, replace, page=PAGE):
     def run(command):
         done = subprocess.run(["sh", "-ec", command], cwd=c.dir, capture_output=True, text=True, check=False)
         return done.returncode, done.stdout + done.stderr
 
-    manual.follow(PAGE, run, number, {"(sudo )?coolbeans ": f"{c.bin}/coolbeans ", **replace})
+    manual.follow(page, run, number, {"(sudo )?coolbeans ": f"{c.bin}/coolbeans ", **replace})
 
 
 def is_served(c, bundle, node="n1"):
@@ -89,6 +89,48 @@ def a_team_and_a_node(options):
         until("the node is cut off", SOON_S, lambda: c.report("--nodes", c.grpc["n1"])["survives"] == 0, every=0.2)
         check(not is_served(c, c.tls.identity(gone, "operator")), "the revoked host's tool is served")
         client.put(b"on the same connection")
+
+
+def the_quorum_is_kept(options):
+    with Cluster(options, "quorum", tls=True) as c:
+        def refuses(host, file):
+            before = {path: path.read_bytes() for path in c.tls.etc(host).rglob("*.*")}
+            c.tls.install(host, "--timeout=30s", bundle=file, code=1)
+            equal({path: path.read_bytes() for path in before}, before, f"the files of {host}")
+
+        job, leaked = c.client().put(b"kept"), team(c, "shop-ci")
+        c.tool("cluster", "bundle", "--dir", c.tls.ca, "proxy", "web")
+        c.tls.install("web")
+        c.tls.whole()
+        c.stop("n3")
+        c.tls.install("n1", bundle=revoke(c, "shop-ci"))
+        for host in "n1", "n3":  # one name is too many while another voter is down
+            refuses(host, revoke(c, "n2"))
+        c.start("n3")
+        c.tls.whole()
+
+        both = revoke(c, "n1")
+        c.tool("cluster", "renew", "--dir", c.tls.ca)
+        for host in "n3", "web":
+            refuses(host, both)
+            refuses(host, c.tls.bundle(host))
+        blind = c.tool("install", "--root", "web", both, identity="none")
+        check("warning" in blind.stderr and both.read_text() in c.tls.identity("web", "proxy").read_text(),
+              "a host that cannot learn the members must warn and install")
+
+        for host in c.names:
+            c.tls.install(host, "--force", bundle=both)
+            c.wait_for_line(host, "tls.reloaded", "revoked=3")
+        until("the outage", SOON_S, lambda: c.tool("status", c.via_nodes, code=None).returncode == 3)
+        page = "docs/SECURITY.md#undo-a-revocation"
+        follow(c, 1, {r"\bprod\b": "shop", "n1=a": c.members("n1"), "n2=b": c.members("n2")}, page)
+        for host in c.names:
+            follow(c, 2, {"sudo ": "", "/etc/": f"{host}/etc/", "n1.bundle": f"shop/{host}.bundle --root {host}"}, page)
+        c.tls.whole()
+        expect(c)
+        equal(c.client().peek(job), (job, b"kept"), "the job")
+        until("the team stays revoked", SOON_S, lambda: "revoked" in c.tool("tubes", "--timeout=1s", identity=leaked,
+                                                                            code=None).output)
 
 
 def a_revocation_is_never_undone(options):
@@ -156,4 +198,5 @@ def beside_the_last_release(options):
 
 
 if __name__ == "__main__":
-    testing.main([a_team_and_a_node, manual.check_all_run, a_revocation_is_never_undone, beside_the_last_release])
+    testing.main([a_team_and_a_node, the_quorum_is_kept, manual.check_all_run, a_revocation_is_never_undone,
+                  beside_the_last_release])

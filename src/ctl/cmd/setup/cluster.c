@@ -168,7 +168,7 @@ static enum cli_exit run_revoke(struct cli *cli)
            a->dir, name, a->cluster);
     if (is_node) {
         printf("That also disconnects the node %s and its proxy. If it is still a member, replace "
-               "it with 'coolbeans member replace'.\n",
+               "it first, with 'coolbeans member replace'.\n",
                name);
     }
     return CLI_DONE;
@@ -242,7 +242,7 @@ const struct cli_command cmd_cluster_revoke = {
     .most = 1,
     .summary = "revoke every bundle that was issued to a name",
     .description = "Adds NAME to the revocation list " AUTHORITY_LIST ", which takes effect when "
-                   "you install it on each host. The name can never be used again.",
+                   "you install it on each host. No new bundle can have that name.",
     .examples = "coolbeans cluster revoke --dir prod shop-ci",
     .effect = CLI_CHANGES,
     CLI_OPTIONS(ca_options, revoke_flags),

@@ -11,6 +11,7 @@
 
 #include "common/sys/cb_config.h"
 #include "common/tls/tls_issue.h"
+#include "ctl/client/ctl_rpc.h"
 #include "ctl/cmd/setup/install_units.h"
 
 /* --- reading --- */
@@ -290,7 +291,9 @@ static bool install_on_host(struct install *in)
     bool ok = check_privileges(in) && install_tarball_find(in) &&
               (in->tarball.text[0] != '\0' || find_group(in)) && lock(in) &&
               read_daemon(in, TLS_ROLE_NODE, INSTALL_NODE_STATE) &&
-              read_daemon(in, TLS_ROLE_PROXY, INSTALL_PROXY_STATE) && install_plan(in);
+              read_daemon(in, TLS_ROLE_PROXY, INSTALL_PROXY_STATE) &&
+              install_quorum_check(in, in->daemons[0].role, in->daemons[0].part.pem) &&
+              install_plan(in);
     end += in->count;
     for (struct install_daemon *d = in->daemons; ok && d < end; d++) {
         install_conf_compose(in, d);
@@ -348,7 +351,8 @@ static bool install_list(struct install *in, struct cb_span list)
                       in->config_dir.text);
         ok = false;
     }
-    ok = ok && find_group(in);
+    enum tls_role daemon = cb_buf_len(&texts[TLS_ROLE_NODE]) > 0 ? TLS_ROLE_NODE : TLS_ROLE_PROXY;
+    ok = ok && find_group(in) && install_quorum_check(in, daemon, list);
     for (enum tls_role role = TLS_ROLE_NODE; role >= TLS_ROLE_PROXY; role--) {
         ok = ok && (cb_buf_len(&texts[role]) == 0 ||
                     put(in, bundle_host_path(in->config_dir.text, role).text,
@@ -391,6 +395,7 @@ static enum cli_exit run_install(struct cli *cli)
 {
     struct install *in = cli_own(cli, sizeof(*in), install_fini);
     struct cb_buf text = CB_BUF_NULL;
+    ctl_rpc_set_given_timeout(cli->given_timeout_ns);
     in->cli = cli;
     in->error = &cli->error;
     in->options = cli->options;
@@ -409,6 +414,8 @@ static const struct cb_option install_flags[] = {
     {CLI_OPTION(install_options, is_fresh, "fresh", FLAG, NULL),
      .help = "set the node's data aside and start empty, after showing the number of jobs and "
              "prompting for confirmation; ignored for a working member of the bundle's cluster"},
+    {CLI_OPTION(install_options, is_forced, "force", FLAG, NULL),
+     .help = "install a revocation list even if the cluster then loses its quorum"},
     {CLI_OPTION(install_options, no_start, "no-start", FLAG, NULL),
      .help = "do not start or reload the services"},
     {CLI_OPTION(install_options, root, "root", STRING, "DIR"),
@@ -434,6 +441,7 @@ const struct cli_command cmd_install = {
     .examples = "sudo coolbeans install n1.bundle\n"
                 "coolbeans install admin.bundle",
     .effect = CLI_CHANGES,
+    .timeout = "1s",
     .has_yes = true,
     CLI_OPTIONS(install_options, install_flags),
     .run = run_install,

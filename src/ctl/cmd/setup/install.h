@@ -19,6 +19,7 @@ struct install_options {
     const char *root; /* NULL: this system, with its units */
     const char *mode; /* NULL: keep the current one */
     bool is_fresh;
+    bool is_forced;
     bool no_start;
 };
 
@@ -95,6 +96,13 @@ CB_MUST_USE bool install_list_add(const struct install *in,
                                   enum tls_role role,
                                   struct cb_span list,
                                   struct cb_buf *out);
+
+/* ---- install_quorum.c ---- */
+
+/* Returns false if adding the revocation lists in `lists` to the installed identity of `role` would
+ * take the quorum from the running voters. Only warns if no member replies. Changes nothing. */
+CB_MUST_USE bool
+install_quorum_check(const struct install *in, enum tls_role role, struct cb_span lists);
 
 /* ---- install_data.c ---- */
 
