@@ -123,6 +123,11 @@ static void on_watch(void *data, const struct wire_watch *who, bool is_open)
     report_watch(&n->report, who, is_open);
 }
 
+static void on_reach(void *data, const struct wire_reach *m, bool is_local)
+{
+    core_record_reach(((struct node *)data)->core, m, is_local);
+}
+
 /* ---- from the members ---- */
 
 static void call_peer(void *data, const struct peers_call *call)
@@ -146,7 +151,8 @@ static void set_owner(void *data, uint64_t cluster)
 static void on_admitted(void *data)
 {
     struct node *n = data;
-    service_set_cluster(n->service, members_identity(n->members)->cluster);
+    service_set_cluster(n->service, members_identity(n->members)->cluster,
+                        members_identity(n->members)->id);
     service_dial_forget_failures(n->dial); /* who was down a moment ago may have started too */
     upkeep_room_wait(n->room, open_log, n);
 }
@@ -198,11 +204,11 @@ static void on_serving(void *data, bool serving)
     }
 }
 
-static void on_led(void *data, uint64_t term, const char *leader)
+static void on_led(void *data, uint64_t term, uint64_t id, const char *leader)
 {
     const struct node *n = data;
     if (n->service != NULL) {
-        service_set_leader(n->service, term, leader);
+        service_set_leader(n->service, term, id, leader);
     }
 }
 
@@ -475,6 +481,7 @@ static void start_service(struct node *n)
         .change = on_change_asked,
         .cancel_state = on_state_cancelled,
         .watch = on_watch,
+        .reach = on_reach,
     };
     struct cb_buf error = CB_BUF_NULL;
     uint64_t memory_limit = memory_limit_of(n->options);

@@ -162,6 +162,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (wire_leadership_decode(&leadership, in) == WIRE_OK) {
         CB_ASSERT(strnlen(leadership.leader, sizeof leadership.leader) < sizeof leadership.leader);
     }
+    struct wire_reach reach;
+    if (wire_reach_decode(&reach, in) == WIRE_OK) {
+        CB_ASSERT(reach.n_usable <= CB_CLUSTER_NODES_MAX && reach.padding.len == 0);
+    }
     if (wire_clock_reply_decode(&clock, in) == WIRE_OK) {
         CB_ASSERT(clock.now_ns <= CB_CLUSTER_CLOCK_MAX && clock.knows == (clock.term != 0));
         CB_ASSERT(clock.begun <= clock.index);

@@ -49,7 +49,7 @@ MAY_SEE = {
     "node/timeline": BASE,
     "node/scheduler": BASE + ["common/calendar", "node/jsm"],
     "node/replica": BASE + ["common/sys", "node/link", "node/log", "node/timeline"],
-    "node/health": BASE + ["common/sys", "node/replica"],
+    "node/health": BASE + ["common/sys", "common/wire", "node/replica"],
     "node/roster": BASE + ["common/sys"],
     "node/options": BASE + ["common/sys", "common/tls", "node/roster"],
     "node/loop": BASE + ["common/sys"],

@@ -120,6 +120,7 @@ struct sim_node {
     struct replica_view view;
     uint64_t led_term; /* as the core last said; 0: it knows no leader yet */
     char led_by[32];
+    uint64_t leader_id;
     uint64_t commit_index;            /* the highest of this process */
     uint64_t steps;                   /* sim_check.c, look_for_moments */
     struct replica_counters counters; /* of earlier processes */
@@ -150,9 +151,11 @@ struct sim_proxy {
     uint64_t instance;                           /* of the process, among all of the run */
     uint64_t node_of[ENGINE_NODES_MAX];          /* by the engine's number of it */
     uint64_t started;
-    uint64_t bytes_per_s; /* of its link to the nodes; 0: bytes take no time */
-    uint64_t back_ns;     /* the end of its last gap: an attach, or a pause of a second or more */
-    uint32_t last_left;   /* the connection whose client left last */
+    uint64_t bytes_per_s;    /* of its link to the nodes; 0: bytes take no time */
+    unsigned drops_large_to; /* a bit for each node's id */
+    uint64_t host;           /* the id of the node on its host; 0: none */
+    uint64_t back_ns;   /* the end of its last gap: an attach, or a pause of a second or more */
+    uint32_t last_left; /* the connection whose client left last */
     uint64_t left_ns, left_before_ns; /* when it left, and when the one before it left */
     struct sim_timer timer;
     enum sim_phase phase;
@@ -451,6 +454,7 @@ void sim_notice_members(struct sim_node *n);
 void sim_notice_watch(struct sim_proxy *p, struct sim_node *n);
 /* Closes a watch of the node's previous process, because a watch shares the stream's connection. */
 void sim_notice_attached(struct sim_proxy *p, struct sim_node *n);
+void sim_notice_close_watch(struct sim_proxy *p, struct sim_node *n, uint64_t in_ns);
 void sim_notice_node_lost(struct sim_node *n);
 void sim_notice_proxy_lost(struct sim_proxy *p);
 void sim_notice_links_changed(struct sim *s);

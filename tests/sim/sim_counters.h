@@ -182,6 +182,9 @@
     X(progress_events, "times a proxy observed data moving on its stream")                         \
     X(lasting_slow_disks, "runs in which disks stayed slow")                                       \
     X(lasting_slow_links, "runs in which the links of a node or proxy stayed slow")                \
+    X(lasting_blocks, "runs in which proxies stayed unable to use a member")                       \
+    X(reach_reports, "reports of proxies that could not use every member")                         \
+    X(large_messages_dropped, "messages that a path for small packets has lost")                   \
     X(lasting_freezes, "runs in which a proxy stayed frozen")                                      \
     X(lasting_failures, "runs in which a member stayed dead, hung, full or partly cut off")        \
     X(verdicts_tested, "members killed because the status allowed it")                             \

@@ -426,6 +426,7 @@ void sim_faults_end(struct sim *s)
         }
         boot_proxy(s, i, 0);
         s->proxies[i].bytes_per_s = 0;
+        s->proxies[i].drops_large_to = 0;
     }
     sim_fault_links_changed(s);
 }

@@ -5,6 +5,7 @@
 #include "common/base/cb_mem.h"
 #include "node/proposer/prop_internal.h"
 #include "sim/sim_faults_internal.h"
+#include "sim/sim_reach.h"
 
 #define POLL_NS MILLIS(100)
 /* How long the status must allow the loss of a member before that member is killed. */
@@ -20,6 +21,9 @@
 #define LOAN_POLL_NS MILLIS(1)
 /* A new client can choose a frozen proxy, so it may take several. */
 #define NEW_CLIENTS_MAX 10
+/* A fault between proxies and members outlasts the lease, and may delay a command by this much. */
+#define BLOCK_NS SECONDS(30)
+#define BLOCK_DELAY_NS (SECONDS(20) - SIM_CALM_STALL_MAX_NS)
 
 struct sim_lasting {
     uint64_t began_ns;
@@ -30,7 +34,8 @@ struct sim_lasting {
     uint64_t
         allowed_ns[SIM_NODES_MAX + 1]; /* since when the status allows its loss; 0: it does not */
     uint64_t killed_ns;
-    uint64_t elections, index; /* at that time */
+    uint64_t elections, index;  /* at that time */
+    uint64_t elections_allowed; /* in all, by the end of a fault between proxies and members */
 };
 
 /* ---- degradations ---- */
@@ -248,6 +253,57 @@ static void on_poll(void *arg)
     }
 }
 
+/* ---- faults between proxies and members ---- */
+
+static void on_block_end(void *arg)
+{
+    struct sim *s = arg;
+    if (s->counters.elections > s->lasting->elections_allowed) {
+        sim_fail(s, "P34", "leadership has moved although that serves no further proxy");
+    }
+    on_end(s);
+}
+
+/* No member is killed meanwhile, because the proxies might then reach no quorum. */
+static void block_proxies(struct sim *s)
+{
+    struct sim_lasting *l = s->lasting;
+    struct sim_node *faulty = sim_one_in(s, 3) ? any_follower(s) : sim_leader(s);
+    struct sim_proxy *local = sim_fault_any_proxy(s);
+    bool only_large = sim_one_in(s, 2);
+    bool must_move = false;
+    /* One proxy is on the faulty host, and can use only the member there. */
+    local->host = faulty->id;
+    l->degraded = local;
+    for (struct sim_node *n = s->nodes + 1; n <= s->nodes + s->options.nodes; n++) {
+        if (n != faulty) {
+            sim_reach_block(local, n, only_large);
+        }
+    }
+    for (struct sim_proxy *p = s->proxies; p < s->proxies + s->options.proxies; p++) {
+        if (p != local && sim_one_in(s, 2)) {
+            sim_reach_block(p, faulty, only_large);
+            must_move = faulty == sim_leader(s);
+        }
+    }
+    s->counters.lasting_blocks++;
+    l->delay_ns = BLOCK_DELAY_NS;
+    l->elections_allowed = s->counters.elections + must_move;
+    sim_at(s, sim_now(s) + BLOCK_NS, on_block_end, s);
+}
+
+/* After a transfer for proxies, the limits on such transfers may rightly delay the next one. */
+static bool has_shunned_member(struct sim *s)
+{
+    const struct health_table *t = core_health(sim_leader(s)->core);
+    for (size_t i = 0; i < t->n; i++) {
+        if (t->rows[i].shunned_until_ns != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- the interface ---- */
 
 void sim_lasting_begin(struct sim *s)
@@ -261,6 +317,9 @@ void sim_lasting_begin(struct sim *s)
     if (s->options.has_freeze) {
         s->counters.lasting_freezes++;
         on_freeze(s);
+    } else if (sim_one_in(s, 3) && !has_shunned_member(s)) {
+        block_proxies(s);
+        return;
     } else {
         degradations[sim_between(s, 0, sizeof degradations / sizeof degradations[0] - 1)](s);
     }

@@ -205,9 +205,10 @@ static void serving(void *data, bool is_serving)
     }
 }
 
-static void led(void *data, uint64_t term, const char *leader)
+static void led(void *data, uint64_t term, uint64_t id, const char *leader)
 {
     struct sim_node *n = data;
+    n->leader_id = id;
     sim_notice_led(n, term, leader);
     if (strcmp(leader, sim_node_address(n)) == 0) {
         sim_members_led(n);

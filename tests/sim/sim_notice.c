@@ -190,6 +190,8 @@ static void tell(struct sim_node *n, struct sim_proxy *p)
     say_members(n, &w->said);
     w->said.term = n->led_term;
     w->said.cluster = OWN_CLUSTER;
+    w->said.sender_id = n->id;
+    w->said.leader_id = n->leader_id;
     snprintf(w->said.leader, sizeof w->said.leader, "%s", n->led_by);
     watch->last_ns = at > watch->last_ns ? at : watch->last_ns;
     fake_at(&p->process, watch->last_ns, on_told, cb_free, w);
@@ -257,6 +259,13 @@ void sim_notice_attached(struct sim_proxy *p, struct sim_node *n)
 {
     if (watch_of(p, n)->is_dead) {
         on_closed(word_of(p, n));
+    }
+}
+
+void sim_notice_close_watch(struct sim_proxy *p, struct sim_node *n, uint64_t in_ns)
+{
+    if (watch_of(p, n)->is_there) {
+        close_in(p, n, in_ns);
     }
 }
 

@@ -4,6 +4,7 @@
 
 #include "sim/sim.h"
 #include "sim/sim_leave.h"
+#include "sim/sim_reach.h"
 
 #define TURN_MAX_NS 100000
 
@@ -286,6 +287,7 @@ static void create_engine(struct sim_proxy *p, uint64_t cluster)
         .stream_close = stream_close,
         .stream_send = stream_send,
         .watch_open = watch_open,
+        .reach_send = sim_reach_send,
         .node_found = node_found,
         .superseded = superseded,
         .facts = facts,

@@ -1,6 +1,7 @@
 /* The time that a stream's bytes take, and what its ends observe of that: the proxy sees progress,
  * and the node sees silence. */
 #include "common/base/cb_math.h"
+#include "sim/sim_reach.h"
 #include "sim/sim_stream_internal.h"
 
 /* As in rpc_conn.c: a proxy samples its socket this often, and ignores fewer bytes. */
@@ -43,6 +44,10 @@ static void schedule_progress(struct sim_stream *st)
 void sim_lane_transmit(struct sim_stream *st, struct lane *l, struct frame *f)
 {
     size_t len = cb_buf_len(&f->bytes);
+    if (sim_reach_drops(st, len)) {
+        l->last_ns = f->at_ns += 3 * CB_NS_PER_S; /* after the connection has failed */
+        return;
+    }
     if (len >= LARGE_BYTES && st->proxy != NULL && st->proxy->bytes_per_s == 0) {
         sim_faults_large_message(st->proxy, len);
     }

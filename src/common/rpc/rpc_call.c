@@ -5,6 +5,7 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_internal.h"
+#include "common/sys/cb_listen.h"
 #include "common/sys/cb_log.h"
 
 struct rpc_call {
@@ -87,6 +88,11 @@ static void answer(struct rpc_call *c, enum rpc_code code, const char *message)
 struct cb_span rpc_call_namespace(const struct rpc_call *call)
 {
     return cb_span_str(call->peer.ns);
+}
+
+bool rpc_call_is_local(const struct rpc_call *call)
+{
+    return cb_listen_peer_is_local(call->peer.network_fd);
 }
 
 void rpc_call_audit(const struct rpc_call *call, const char *action, struct cb_span target)

@@ -80,6 +80,8 @@ void rpc_server_close(struct rpc_server *server,
 
 /* Returns the namespace that the handler must confine the call to; empty: none. */
 struct cb_span rpc_call_namespace(const struct rpc_call *call);
+/* Returns true if the caller runs on this host. */
+bool rpc_call_is_local(const struct rpc_call *call);
 /* Logs who requests a change or a backup. The line ignores the log's level and rate limit. */
 void rpc_call_audit(const struct rpc_call *call, const char *action, struct cb_span target);
 

@@ -279,3 +279,20 @@ bool cb_listen_peer(int fd, char out[static CB_ADDRESS_MAX])
     socklen_t len = sizeof at;
     return getpeername(fd, &at.any, &len) == 0 && format(&at, out);
 }
+
+/* A host connects to one of its own addresses from that address, except within 127.0.0.0/8. */
+bool cb_listen_peer_is_local(int fd)
+{
+    union address own = {.v6 = {0}};
+    union address peer = {.v6 = {0}};
+    socklen_t len = sizeof peer;
+    if (!get_address(fd, &own) || getpeername(fd, &peer.any, &len) != 0) {
+        return false;
+    }
+    unmap(&peer);
+    return own.any.sa_family == AF_INET6
+               ? memcmp(own.v6.sin6_addr.s6_addr, peer.v6.sin6_addr.s6_addr,
+                        sizeof(struct in6_addr)) == 0
+               : own.v4.sin_addr.s_addr == peer.v4.sin_addr.s_addr ||
+                     ntohl(own.v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+}

@@ -45,5 +45,7 @@ uint16_t cb_listen_port(const struct cb_listen *l);
 CB_MUST_USE bool cb_listen_describe(int fd, char out[static CB_ADDRESS_MAX]);
 /* Like cb_listen_where, for the other end of a connection. */
 CB_MUST_USE bool cb_listen_peer(int fd, char out[static CB_ADDRESS_MAX]);
+/* Returns true if both ends of a TCP connection are on this host. */
+bool cb_listen_peer_is_local(int fd);
 
 #endif

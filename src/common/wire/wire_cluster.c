@@ -23,6 +23,8 @@ void wire_status_clear(struct wire_status *m)
         .cap_proxies = m->cap_proxies,
         .locked_out = m->locked_out,
         .cap_locked_out = m->cap_locked_out,
+        .stranded = m->stranded,
+        .cap_stranded = m->cap_stranded,
         .arena = m->arena,
     };
     wire_decode_arena_reset(m->arena);
@@ -47,6 +49,7 @@ void wire_status_fini(struct wire_status *m)
     cb_free(m->counters);
     cb_free(m->proxies);
     cb_free(m->locked_out);
+    cb_free(m->stranded);
     *m = (struct wire_status){0};
 }
 
@@ -76,6 +79,11 @@ struct wire_watch *wire_status_add_locked_out(struct wire_status *m)
     return WIRE_ARRAY_ADD(m, locked_out);
 }
 
+struct wire_watch *wire_status_add_stranded(struct wire_status *m)
+{
+    return WIRE_ARRAY_ADD(m, stranded);
+}
+
 /* ---- Status ---- */
 
 static const struct wire_field watch_fields[] = {
@@ -86,6 +94,32 @@ static const struct wire_field watch_fields[] = {
 static const struct wire_table watch = WIRE_TABLE(watch_request, watch_fields, NULL);
 static const struct wire_table locked_out = WIRE_TABLE(locked_out, watch_fields, NULL);
 WIRE_DEFINE_VALUE(wire_watch, watch)
+
+static const struct wire_field reach_fields[] = {
+    [1] = WIRE_MESSAGE(wire_reach, proxy, watch),
+    [2] = WIRE_FIELD(wire_reach, stalled_on),
+    [3] = WIRE_LIST(wire_reach, usable, n_usable, .shares_count = false),
+    [4] = WIRE_SPAN(wire_reach, padding, 64 * CB_KIB),
+};
+static const struct wire_table reach = WIRE_TABLE(reach, reach_fields, NULL);
+WIRE_DEFINE_ENCODE(wire_reach, reach)
+
+enum wire_error wire_reach_decode(struct wire_reach *m, struct cb_span bytes)
+{
+    enum wire_error error = wire_table_decode_value(&reach, m, sizeof *m, bytes);
+    m->padding = CB_SPAN_NULL;
+    return error;
+}
+
+bool wire_reach_has(const struct wire_reach *m, uint64_t id)
+{
+    for (uint32_t i = 0; i < m->n_usable; i++) {
+        if (m->usable[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
 
 static const struct wire_field pending_fields[] = {
     [1] = WIRE_FIELD(cb_pending, is_program_replaced), [2] = WIRE_FIELD(cb_pending, restart_keys),
@@ -184,6 +218,7 @@ static const struct wire_field status_fields[] = {
     [33] = WIRE_FIELD(wire_status, installation),
     [34] = WIRE_FIELD(wire_status, data_dir),
     [35] = WIRE_OPTIONAL(wire_status, trust, trust),
+    [36] = WIRE_GROWING(wire_status, stranded, CB_SESSIONS_MAX, locked_out),
 };
 static const struct wire_table status = WIRE_TABLE(status_reply, status_fields, NULL);
 

@@ -49,6 +49,26 @@ struct wire_watch {
     char installation[CB_INSTALLATION_MAX];
 };
 
+/* Reach of proto/queue.proto. */
+struct wire_reach {
+    struct wire_watch proxy;
+    uint64_t stalled_on;
+    uint64_t usable[CB_CLUSTER_NODES_MAX];
+    uint32_t n_usable;
+    struct cb_span padding; /* decoding drops it */
+};
+
+/* Returns the time between two reports of a proxy. */
+static inline uint64_t wire_reach_interval_ns(bool is_stalled)
+{
+    return (is_stalled ? 1 : 3) * CB_NS_PER_S;
+}
+
+/* Returns true if the proxy can use that member. */
+bool wire_reach_has(const struct wire_reach *m, uint64_t id);
+void wire_reach_encode(const struct wire_reach *m, struct cb_buf *out);
+CB_MUST_USE enum wire_error wire_reach_decode(struct wire_reach *m, struct cb_span bytes);
+
 struct wire_proxy {
     char name[CB_PROXY_NAME_MAX + 1];
     char address[CB_ADDRESS_MAX + 1];
@@ -107,6 +127,8 @@ struct wire_status {
     char tls_mode[WIRE_TLS_MODE_MAX];
     struct wire_watch *locked_out;
     uint32_t n_locked_out, cap_locked_out;
+    struct wire_watch *stranded;
+    uint32_t n_stranded, cap_stranded;
     char installation[CB_INSTALLATION_MAX];
     char data_dir[WIRE_DATA_DIR_MAX];
     struct cb_trust trust;
@@ -156,6 +178,7 @@ struct wire_member *wire_status_add_member(struct wire_status *m);
 struct wire_status_counter *wire_status_add_counter(struct wire_status *m);
 struct wire_proxy *wire_status_add_proxy(struct wire_status *m);
 struct wire_watch *wire_status_add_locked_out(struct wire_status *m);
+struct wire_watch *wire_status_add_stranded(struct wire_status *m);
 
 /* Append the message. */
 void wire_watch_encode(const struct wire_watch *m, struct cb_buf *out);

@@ -129,6 +129,8 @@ static const struct wire_field exchange_reply_fields[] = {
     [15] = WIRE_FIELD(wire_exchange_reply, wall_ns),
     [16] = WIRE_FIELD(wire_exchange_reply, members_index),
     [17] = WIRE_FIELD(wire_exchange_reply, has_deleted_files),
+    [18] = WIRE_FIELD(wire_exchange_reply, proxies_gained),
+    [19] = WIRE_FIELD(wire_exchange_reply, shunned_ms),
 };
 static const struct wire_table exchange_reply =
     WIRE_TABLE(exchange_reply, exchange_reply_fields, check_exchange_reply);

@@ -101,6 +101,8 @@ struct wire_exchange_reply {
     uint32_t n_unreached;
     uint64_t wall_ns;
     uint64_t members_index;
+    uint32_t proxies_gained;
+    uint64_t shunned_ms;
 };
 
 /* Append the message. */

@@ -33,6 +33,8 @@ static const struct wire_field leadership_fields[] = {
     [3] = WIRE_FIELD(wire_leadership, members_index),
     [4] = WIRE_LIST(wire_leadership, members, n_members, .table = NULL),
     [5] = WIRE_FIELD(wire_leadership, cluster),
+    [6] = WIRE_FIELD(wire_leadership, sender_id),
+    [7] = WIRE_FIELD(wire_leadership, leader_id),
 };
 static const struct wire_table leadership =
     WIRE_TABLE(leadership, leadership_fields, check_leadership);

@@ -79,6 +79,7 @@ struct wire_leadership {
     uint32_t n_members;
     char members[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX]; /* not empty */
     uint64_t cluster;
+    uint64_t sender_id, leader_id;
 };
 
 /* Appends the message. */

@@ -120,6 +120,7 @@ void core_destroy(struct core *c)
     proposer_destroy(c->proposer);
     jsm_destroy(c->machine);
     entry_decoder_fini(&c->decoder);
+    reach_fini(&c->reach);
     cb_free(c);
 }
 

@@ -15,6 +15,7 @@
 #include "common/sys/cb_clock.h"
 #include "node/budget/budget.h"
 #include "node/health/handover.h"
+#include "node/health/reach.h"
 #include "node/jsm/jsm_event.h"
 #include "node/proposer/proposer.h"
 #include "node/replica/replica.h"
@@ -135,7 +136,7 @@ struct core_env {
     uint64_t (*stream_silent_ns)(void *data, void *owner);
     void (*serving)(void *data, bool serving);
     /* The leader of `term` is known: the gRPC address of it, this member's own if it is that. */
-    void (*led)(void *data, uint64_t term, const char *leader);
+    void (*led)(void *data, uint64_t term, uint64_t id, const char *leader);
     /* The state of this member is not that of the others: it must hand over what it leads, and end
      * with that sentence, and not come back with this state. */
     void (*differs)(void *data, const char *sentence);
@@ -249,6 +250,8 @@ void core_set_certificate_expired(struct core *c, bool is_expired);
  * files succeed, so nothing else would notice before the next start. */
 void core_check_files(struct core *c, bool is_store_deleted);
 bool core_has_deleted_files(const struct core *c);
+void core_record_reach(struct core *c, const struct wire_reach *m, bool is_local);
+const struct reach_list *core_reach(const struct core *c);
 /* As handover_begin. */
 bool core_hand_over(struct core *c, enum handover_reason reason, uint64_t target);
 

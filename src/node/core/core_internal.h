@@ -116,6 +116,7 @@ struct core {
     struct budget_memory memory;
     struct health_table health;
     struct handover handover;
+    struct reach_list reach;
     bool is_certificate_expired;
     bool has_deleted_files;
     uint64_t lacks_memory;      /* id of the voter for which puts are refused; 0: none */

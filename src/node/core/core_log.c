@@ -56,7 +56,8 @@ static void tell_role(struct core *c)
     }
     uint64_t leader_id = leading ? c->config.self : v->leader_id;
     if (leader_id != 0) {
-        c->env.led(c->env.data, v->term, c->env.others.address_of(c->env.others.data, leader_id));
+        c->env.led(c->env.data, v->term, leader_id,
+                   c->env.others.address_of(c->env.others.data, leader_id));
     }
 }
 

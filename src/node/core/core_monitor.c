@@ -39,6 +39,16 @@ bool core_hand_over(struct core *c, enum handover_reason reason, uint64_t target
     return has_begun;
 }
 
+void core_record_reach(struct core *c, const struct wire_reach *m, bool is_local)
+{
+    reach_record(&c->reach, m, is_local, core_now(c));
+}
+
+const struct reach_list *core_reach(const struct core *c)
+{
+    return &c->reach;
+}
+
 void core_monitor_turn(struct core *c)
 {
     if (!c->is_started || c->is_stopped) {
@@ -49,7 +59,7 @@ void core_monitor_turn(struct core *c)
     if (now - c->checked_ns >= CHECK_NS) {
         c->checked_ns = now;
         c->space_index = 0;
-        (void)core_health(c);
+        reach_update(&c->reach, core_health(c));
         core_budget_check(c);
         core_stall_check(c);
         note_refusals(c);

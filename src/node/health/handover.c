@@ -15,6 +15,63 @@
 #define WRITES_AWAITED 2
 #define RETRY_NS (5 * CB_NS_PER_S)
 #define RETRY_WHILE_CLIENTS_WAIT_NS CB_NS_PER_S
+/* The shortest time between two transfers for proxies, by any members. */
+#define PROXIES_INTERVAL_NS (60 * CB_NS_PER_S)
+
+/* ---- who would serve more proxies ---- */
+
+static bool is_shunned(const struct health_table *t, const struct health_row *row)
+{
+    return t->now_ns < row->shunned_until_ns;
+}
+
+static bool keeps_up(const struct health_table *t, const struct health_row *row)
+{
+    return row->progress.silent_ms < HANDOVER_SLOW_MS &&
+           row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index;
+}
+
+/* Returns true if no follower replies over gRPC, so that their proxies' reports cannot arrive. */
+static bool is_isolated(const struct health_table *t)
+{
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        if (row->progress.id != t->self && row->contact.missed < HEALTH_MISSED) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* An isolated leader assumes one stranded proxy, since its own host is the likely cause. The member
+ * must have replied during this term: a fault between all hosts then causes only one transfer. */
+static uint32_t
+assumed_gain(const struct handover *h, const struct health_table *t, const struct health_row *row)
+{
+    struct health_row reachable = *row;
+    reachable.contact.missed = 0;
+    return row->contact.asked_ns > h->following_ns && keeps_up(t, row) &&
+           health_verdict(t, &reachable).is_healthy;
+}
+
+/* In a full cluster no member is healthy, but workers must reach the leader to drain it. */
+static uint32_t reported_gain(const struct health_table *t, const struct health_row *row)
+{
+    const struct health_verdict v = health_verdict(t, row);
+    bool is_fit =
+        health_verdict(t, health_row_of(t, t->self)).is_healthy ? v.is_healthy : v.can_lead;
+    return is_fit ? row->report.proxies_gained : 0;
+}
+
+/* Returns how many more proxies the member would serve than this leader does. */
+static uint32_t
+gain_of(const struct handover *h, const struct health_table *t, const struct health_row *row)
+{
+    if (row->progress.id == t->self || is_shunned(t, row)) {
+        return 0;
+    }
+    uint32_t gained = is_isolated(t) ? assumed_gain(h, t, row) : reported_gain(t, row);
+    return (uint32_t)cb_excess(gained, row->proxies_lost);
+}
 
 /* ---- the successor ---- */
 
@@ -38,12 +95,11 @@ static uint64_t disk_wait_ms(const struct health_row *row)
 }
 
 /* Excludes the members that would not improve on this leader, or would hand leadership back. */
-static bool is_candidate(const struct health_table *t,
-                         const struct health_row *row,
-                         enum handover_reason reason)
+static bool
+is_candidate(const struct handover *h, const struct health_table *t, const struct health_row *row)
 {
     bool can_lead = health_verdict(t, row).can_lead;
-    switch (reason) {
+    switch (h->reason) {
     case HANDOVER_STOP: /* the alternative is an election, which any voter may win */
         return row->progress.role == REPLICA_VOTER && row->progress.silent_ms != UINT64_MAX;
     case HANDOVER_OPERATOR:
@@ -52,6 +108,8 @@ static bool is_candidate(const struct health_table *t,
     case HANDOVER_UNREACHABLE: /* certificates tend to expire together */
         return can_lead && row->report.disk_delay_ms < HANDOVER_SLOW_MS &&
                !row->report.omits_expiry;
+    case HANDOVER_PROXIES:
+        return h->gain.count > 0 && gain_of(h, t, row) >= h->gain.count;
     case HANDOVER_NONE:
         break;
     }
@@ -69,19 +127,18 @@ static bool is_faster(const struct health_table *t, const struct health_row *row
 static bool
 is_prompt(const struct handover *h, const struct health_table *t, const struct health_row *row)
 {
-    return row->progress.silent_ms < HANDOVER_SLOW_MS &&
-           row->contact.reply == HEALTH_REPLY_MEMBER &&
-           row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index &&
+    return keeps_up(t, row) && row->contact.reply == HEALTH_REPLY_MEMBER &&
            (h->reason == HANDOVER_DISK ? is_faster(t, row, h->disk.delay_ms)
                                        : write_ms(row) < HANDOVER_SLOW_MS);
 }
 
-/* Health comes first, then whether the member can take over at once. */
+/* Health comes first, then whether the member can take over at once, and can serve the proxies. */
 static unsigned
 rank_of(const struct handover *h, const struct health_table *t, const struct health_row *row)
 {
     const struct health_verdict v = health_verdict(t, row);
-    return 4U * v.is_healthy + 2U * v.can_lead + is_prompt(h, t, row);
+    bool serves_all = row->proxies_lost == 0 && !is_shunned(t, row);
+    return 8U * v.is_healthy + 4U * v.can_lead + 2U * is_prompt(h, t, row) + serves_all;
 }
 
 /* Within a rank, the longest log catches up first, and the latest reply proves the most. */
@@ -107,7 +164,7 @@ static const struct health_row *choose(const struct handover *h, const struct he
     }
     const struct health_row *best = NULL;
     for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        if (row->progress.id != t->self && is_candidate(t, row, h->reason) &&
+        if (row->progress.id != t->self && is_candidate(h, t, row) &&
             (best == NULL || is_better(h, t, row, best))) {
             best = row;
         }
@@ -158,6 +215,10 @@ log_transfer(const struct handover *h, const struct health_table *t, const struc
                health_row_of(t, t->self)->report.is_certificate_expired
                    ? "this node's certificate has expired"
                    : "no follower reaches this node's gRPC port");
+    } else if (h->reason == HANDOVER_PROXIES) {
+        cb_log(CB_LOG_WARN, "leadership.unreachable", "successor=%s why=\"%s\"", to->progress.name,
+               is_isolated(t) ? "this node reaches no follower's gRPC port"
+                              : "proxies can use that member, but not this node");
     }
 }
 
@@ -179,6 +240,7 @@ void handover_continue(struct handover *h, const struct health_table *t, struct 
     if (h->voted_ns == 0 && to != NULL && to->progress.match_index >= t->last_index &&
         replica_transfer(replica, to->progress.id)) {
         log_transfer(h, t, to);
+        h->gain.acted_ns = h->reason == HANDOVER_PROXIES ? t->now_ns : 0;
         h->voted_ns = t->now_ns + disk_wait_ms(to) * CB_NS_PER_MS;
     }
 }
@@ -201,11 +263,47 @@ static bool is_unreachable(const struct health_table *t)
            (replying > 0 && failing == replying);
 }
 
+/* A number that falls shows a busy leader which is getting through its proxies' handshakes. */
+static void track_gain(struct handover *h, const struct health_table *t)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; t->led_term != 0 && i < t->n; i++) {
+        count = (uint32_t)cb_max(count, gain_of(h, t, &t->rows[i]));
+    }
+    h->gain.since_ns =
+        count == 0 || h->gain.count == 0 || count < h->gain.count ? t->now_ns : h->gain.since_ns;
+    h->gain.count = count;
+}
+
+static bool has_moved_lately(const struct health_table *t)
+{
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        if (row->shunned_until_ns > t->now_ns + HEALTH_SHUNNED_NS - PROXIES_INTERVAL_NS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only a transfer that has succeeded counts toward the limits. */
+static void note_following(struct handover *h, const struct health_table *t)
+{
+    if (h->gain.acted_ns != 0 && t->now_ns - h->gain.acted_ns < PROXIES_INTERVAL_NS) {
+        h->shunned_until_ns = t->now_ns + HEALTH_SHUNNED_NS;
+    }
+    h->gain.acted_ns = 0;
+    h->following_ns = t->now_ns;
+}
+
 void handover_check(struct handover *h, const struct health_table *t, struct handover_disk disk)
 {
     uint64_t retry_ns = disk.clients_wait ? RETRY_WHILE_CLIENTS_WAIT_NS : RETRY_NS;
     bool may_retry = h->begun_ns == 0 || t->now_ns - h->begun_ns >= retry_ns;
     h->disk = disk;
+    if (t->led_term == 0) {
+        note_following(h, t);
+    }
+    track_gain(h, t);
     if (t->led_term == 0 || h->reachable_ns == 0 || !is_unreachable(t)) {
         h->reachable_ns = t->now_ns;
     }
@@ -215,5 +313,9 @@ void handover_check(struct handover *h, const struct health_table *t, struct han
     if (h->reason == HANDOVER_NONE && t->now_ns - h->reachable_ns >= HEALTH_SURE_NS &&
         handover_begin(h, t, HANDOVER_UNREACHABLE, 0)) {
         h->reachable_ns = t->now_ns; /* a failed attempt is repeated after the same time */
+    }
+    if (h->reason == HANDOVER_NONE && t->now_ns - h->gain.since_ns >= HEALTH_SURE_NS && may_retry &&
+        !has_moved_lately(t)) {
+        (void)handover_begin(h, t, HANDOVER_PROXIES, 0);
     }
 }

@@ -20,7 +20,8 @@ enum handover_reason {
     HANDOVER_STOP,
     HANDOVER_OPERATOR, /* transfer-leader, or the leader's removal (dissertation, section 4.2.2) */
     HANDOVER_DISK,
-    HANDOVER_UNREACHABLE,
+    HANDOVER_UNREACHABLE, /* by the followers' reports */
+    HANDOVER_PROXIES,     /* another member would serve more proxies (ADR 39) */
 };
 
 /* The leader's own disk. */
@@ -36,6 +37,13 @@ struct handover {
     uint64_t begun_ns;           /* of the last attempt; 0: there was none */
     uint64_t voted_ns;           /* by when the successor has its vote; 0: TimeoutNow is not sent */
     uint64_t reachable_ns;       /* when this member last did not lead, or could be reached */
+    uint64_t following_ns;       /* when it last did not lead */
+    struct {
+        uint32_t count;    /* how many more proxies the best successor would serve */
+        uint64_t since_ns; /* that number has been positive, and has not fallen, since then */
+        uint64_t acted_ns; /* when TimeoutNow was sent for them; 0: not in this term */
+    } gain;
+    uint64_t shunned_until_ns;
     struct handover_disk disk;
 };
 

@@ -21,6 +21,8 @@
 #define HEALTH_REPORT_NS (10 * CB_NS_PER_S)
 /* A member must be unhealthy for this long before others act on it. A restart takes less. */
 #define HEALTH_SURE_NS (5 * CB_NS_PER_S)
+/* A member that gave up leadership because proxies could not use it is passed over this long. */
+#define HEALTH_SHUNNED_NS (600 * CB_NS_PER_S)
 
 /* A member's report on itself. Fields that its release does not have are 0. */
 struct health_report {
@@ -36,6 +38,8 @@ struct health_report {
     bool omits_expiry;                        /* its release does not report that */
     uint64_t unreached[CB_CLUSTER_NODES_MAX]; /* ids of the members that do not reply to it */
     uint32_t n_unreached;
+    uint32_t proxies_gained; /* proxies on other hosts that can use it, but not the leader */
+    uint64_t shunned_ms;     /* what remains of HEALTH_SHUNNED_NS */
 };
 
 /* The result of the last status exchange with a member's gRPC address. */
@@ -71,6 +75,8 @@ struct health_row {
     struct health_report report;
     struct health_contact contact;
     struct health_space space;
+    uint32_t proxies_lost; /* proxies on other hosts that can use this member, but not the row's */
+    uint64_t shunned_until_ns; /* outlasts a restart of that member */
 };
 
 struct health_table {

@@ -65,6 +65,10 @@ struct health_row *health_record_report(struct health_table *t,
         .since_ns = continues ? row->contact.since_ns : t->now_ns,
     };
     row->report = *report;
+    if (report->shunned_ms > 0) {
+        row->shunned_until_ns =
+            t->now_ns + cb_min(report->shunned_ms * CB_NS_PER_MS, HEALTH_SHUNNED_NS);
+    }
     row->space.heard_ns = t->now_ns;
     return row;
 }

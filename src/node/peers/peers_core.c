@@ -16,6 +16,8 @@ void peers_core_tell(const struct core *c, struct wire_exchange_reply *out)
     out->is_certificate_expired = w.report.is_certificate_expired;
     out->has_deleted_files = w.report.has_deleted_files;
     out->wall_ns = w.wall_ns;
+    out->proxies_gained = w.report.proxies_gained;
+    out->shunned_ms = w.report.shunned_ms;
     out->clock = (struct wire_clock_reply){
         .cluster = out->who.cluster,
         .id = out->who.id,
@@ -50,6 +52,8 @@ void peers_core_heard(struct core *c, const struct peer *peer)
                    .keeps_bodies = m->keeps_bodies,
                    .is_compacting = m->is_compacting,
                    .level_max = m->who.level_max,
+                   .proxies_gained = m->proxies_gained,
+                   .shunned_ms = m->shunned_ms,
                    .is_certificate_expired = m->is_certificate_expired,
                    .has_deleted_files = m->has_deleted_files,
                    .omits_expiry = peers_older_omits_expiry(&m->who),

@@ -135,5 +135,6 @@ void report_status(struct report *r, struct wire_status *out)
     if (out->serving) {
         report_proxies(r, out);
     }
+    report_stranded(r, out);
     report_counters(r, out);
 }

@@ -46,6 +46,8 @@ void report_status(struct report *r, struct wire_status *out);
 void report_counters(const struct report *r, struct wire_status *out);
 /* Adds the proxies to a status that has its cluster id. */
 void report_proxies(const struct report *r, struct wire_status *out);
+/* Adds the proxies that cannot use the leader which the status names. */
+void report_stranded(const struct report *r, struct wire_status *out);
 /* Records that a proxy has opened or closed a Queue.Watch stream. */
 void report_watch(struct report *r, const struct wire_watch *who, bool is_open);
 void report_metrics(struct report *r, struct cb_buf *out);

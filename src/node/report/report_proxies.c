@@ -93,3 +93,13 @@ void report_proxies(const struct report *r, struct wire_status *out)
         }
     }
 }
+
+void report_stranded(const struct report *r, struct wire_status *out)
+{
+    const struct reach_list *l = core_reach(r->core);
+    for (size_t i = 0; i < l->n; i++) {
+        if (reach_is_stranded(&l->entries[i], out->leader)) {
+            *wire_status_add_stranded(out) = l->entries[i].report.proxy;
+        }
+    }
+}

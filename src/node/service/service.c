@@ -22,6 +22,7 @@ service_create(struct rpc *rpc, const struct service_source *source, uint64_t me
     const struct rpc_method methods[] = {
         {.path = "/" QUEUE_SERVICE "/Session", .ctx = s, .on_stream = service_queue_on_stream},
         {.path = "/" QUEUE_SERVICE "/Watch", .ctx = s, .on_stream = service_watch_on_stream},
+        {.path = "/" QUEUE_SERVICE "/ReportReach", .ctx = s, .on_call = service_watch_on_reach},
         {.path = "/coolbeans.v1.Cluster/Status", .ctx = s, .on_call = service_cluster_on_status},
         {.path = "/coolbeans.v1.Cluster/Exchange",
          .ctx = s,

@@ -37,6 +37,8 @@ struct service_source {
     void (*cancel_state)(void *data, uint64_t asker, uint64_t copy);
     /* A proxy that identifies itself has opened or closed a Queue.Watch stream. May be NULL. */
     void (*watch)(void *data, const struct wire_watch *who, bool is_open);
+    /* A proxy of this cluster has reported which members it can use. */
+    void (*reach)(void *data, const struct wire_reach *m, bool is_local);
 };
 
 struct service_counters {
@@ -58,13 +60,13 @@ void service_set_proposer(struct service *s, struct proposer *p);
 void service_before_sleep(struct service *s);
 /* The identity of the cluster, which proxies are told: who belongs to another one is refused from
  * now on. */
-void service_set_cluster(struct service *s, uint64_t cluster);
+void service_set_cluster(struct service *s, uint64_t cluster, uint64_t own_id);
 /* What the health service says of coolbeans.v1.Queue: serving on the leader that serves, nowhere
  * else. */
 void service_set_serving(struct service *s, bool serving);
 /* Who leads, for those who watch: `leader` is the address of its gRPC port, "" when none is known,
  * of which nothing is said. */
-void service_set_leader(struct service *s, uint64_t term, const char *leader);
+void service_set_leader(struct service *s, uint64_t term, uint64_t id, const char *leader);
 /* And who belongs to the cluster, by the addresses of their gRPC ports: a newer list has a higher
  * `index` (> 0). */
 void service_set_members(struct service *s,

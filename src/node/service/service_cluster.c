@@ -13,14 +13,15 @@ void service_cluster_on_status(void *ctx, struct rpc_call *call, struct cb_span 
     wire_status_clear(&s->status);
     s->source.status(s->source.data, &s->status);
     if (rpc_call_namespace(call).len > 0) { /* these describe the other namespaces too */
-        s->status.n_counters = s->status.n_proxies = s->status.n_locked_out = 0;
+        s->status.n_counters = s->status.n_proxies = s->status.n_locked_out = s->status.n_stranded =
+            0;
     }
     wire_status_encode(&s->status, &bytes);
     rpc_call_reply(call, &bytes);
     cb_buf_fini(&bytes);
 }
 
-static void refuse(struct service *s, struct rpc_call *call, enum wire_error error)
+void service_refuse_malformed(struct service *s, struct rpc_call *call, enum wire_error error)
 {
     s->counters.malformed++;
     rpc_call_fail(call, RPC_INVALID_ARGUMENT, wire_error_text(error));
@@ -35,7 +36,7 @@ exchange(struct service *s, enum peers_method method, struct rpc_call *call, str
     struct cb_buf bytes = CB_BUF_NULL;
     enum wire_error error = peers_decode_question(method, &q, request);
     if (error != WIRE_OK) {
-        refuse(s, call, error);
+        service_refuse_malformed(s, call, error);
         return;
     }
     bool is_for_members = method == PEERS_CLOCK || method == PEERS_DIGESTS;
@@ -77,7 +78,7 @@ ask_state(struct service *s, bool is_backup, struct rpc_call *call, struct cb_sp
     struct wire_state_request q;
     enum wire_error error = wire_state_request_decode(&q, request);
     if (error != WIRE_OK) {
-        refuse(s, call, error);
+        service_refuse_malformed(s, call, error);
         return;
     }
     if (is_backup) {
@@ -130,7 +131,7 @@ void service_cluster_on_change(void *ctx, struct rpc_call *call, struct cb_span 
     struct wire_change_request q;
     enum wire_error error = wire_change_request_decode(&q, request);
     if (error != WIRE_OK) {
-        refuse(s, call, error);
+        service_refuse_malformed(s, call, error);
         return;
     }
     audit_change(call, &q);

@@ -31,12 +31,16 @@ const char *service_refuses(struct service *s,
 /* False: the call was of another cluster and is answered. */
 CB_MUST_USE bool service_takes_call(struct service *s, struct rpc_call *call, uint64_t cluster);
 
+/* --- service_cluster.c --- */
+void service_refuse_malformed(struct service *s, struct rpc_call *call, enum wire_error error);
+
 /* --- service_reflection.c --- */
 void service_reflection_add(struct rpc_server *server);
 
 /* Handlers of methods; ctx is the service. */
 void service_queue_on_stream(void *ctx, struct rpc_stream *rpc);
 void service_watch_on_stream(void *ctx, struct rpc_stream *rpc);
+void service_watch_on_reach(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_hold_on_stream(void *ctx, struct rpc_stream *rpc);
 void service_cluster_on_status(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_cluster_on_exchange(void *ctx, struct rpc_call *call, struct cb_span request);

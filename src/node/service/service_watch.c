@@ -1,4 +1,4 @@
-/* Queue.Watch: proxies that want to know who leads. */
+/* Queue.Watch and Queue.ReportReach: what proxies exchange with every member. */
 #include <stdio.h>
 
 #include "common/base/cb_mem.h"
@@ -49,10 +49,11 @@ void service_set_members(struct service *s,
     tell_all(s);
 }
 
-void service_set_leader(struct service *s, uint64_t term, const char *leader)
+void service_set_leader(struct service *s, uint64_t term, uint64_t id, const char *leader)
 {
     rpc_server_set_leader(s->server, leader);
     s->leadership.term = term;
+    s->leadership.leader_id = id;
     snprintf(s->leadership.leader, sizeof s->leadership.leader, "%s", leader);
     tell_all(s);
 }
@@ -112,4 +113,20 @@ void service_watch_on_stream(void *ctx, struct rpc_stream *rpc)
     cb_list_push_back(&s->watchers, &w->link);
     rpc_stream_accept(rpc, &callbacks, w);
     tell(w);
+}
+
+void service_watch_on_reach(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    struct service *s = ctx;
+    struct wire_reach m;
+    enum wire_error error = wire_reach_decode(&m, request);
+    if (error != WIRE_OK) {
+        service_refuse_malformed(s, call, error);
+    } else if (service_takes_call(s, call, m.proxy.cluster)) {
+        struct cb_buf reply = CB_BUF_NULL;
+        s->source.reach(s->source.data, &m, rpc_call_is_local(call));
+        cb_buf_append(&reply, request.ptr, request.len);
+        rpc_call_reply(call, &reply);
+        cb_buf_fini(&reply);
+    }
 }

@@ -6,8 +6,9 @@
 #include "common/sys/cb_log.h"
 #include "node/service/service_internal.h"
 
-void service_set_cluster(struct service *s, uint64_t cluster)
+void service_set_cluster(struct service *s, uint64_t cluster, uint64_t own_id)
 {
+    s->leadership.sender_id = own_id;
     s->leadership.cluster = cluster;
 }
 

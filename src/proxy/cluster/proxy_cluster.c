@@ -66,9 +66,8 @@ static void stream_closed(void *ctx, uint32_t node, const char *text, const char
     engine_stream_closed(p->engine, node, text, leader, now(p));
 }
 
-static void watch_open(void *ctx, uint32_t node)
+static struct wire_watch identify(const struct proxy_cluster *p)
 {
-    const struct proxy_cluster *p = ctx;
     struct wire_watch who = {.cluster = p->engine != NULL ? engine_cluster(p->engine)
                                                           : p->identity->state.cluster};
     (void)snprintf(who.name, sizeof who.name, "%s", p->identity->name);
@@ -76,7 +75,27 @@ static void watch_open(void *ctx, uint32_t node)
     (void)snprintf(who.installation, sizeof who.installation, "%s",
                    cb_installation_name(cb_installation_own()));
     (void)!gethostname(who.host, sizeof who.host - 1); /* else it stays empty */
+    return who;
+}
+
+static void watch_open(void *ctx, uint32_t node)
+{
+    const struct proxy_cluster *p = ctx;
+    const struct wire_watch who = identify(p);
     upstream_watch(p->upstream, node, &who);
+}
+
+static void reach_send(void *ctx, uint32_t node, const struct wire_reach *m)
+{
+    const struct proxy_cluster *p = ctx;
+    struct wire_reach report = *m;
+    report.proxy = identify(p);
+    upstream_report_reach(p->upstream, node, &report);
+}
+
+static void reach_done(void *ctx, uint32_t node, bool has_reply)
+{
+    engine_reach_done(((struct proxy_cluster *)ctx)->engine, node, has_reply);
 }
 
 static void watch_told(void *ctx, uint32_t node, const struct wire_leadership *m)
@@ -197,6 +216,7 @@ static void create_engine(struct proxy_cluster *p, uint32_t job_size_max)
         .stream_close = stream_close,
         .stream_send = stream_send,
         .watch_open = watch_open,
+        .reach_send = reach_send,
         .node_found = node_found,
         .other_cluster = other_cluster,
         .superseded = superseded,
@@ -217,6 +237,7 @@ static void create_upstream(struct proxy_cluster *p, struct rpc *rpc)
         .closed = stream_closed,
         .told = watch_told,
         .unwatched = watch_closed,
+        .reach_done = reach_done,
     };
     p->upstream = upstream_create(rpc, ENGINE_NODES_MAX, &callbacks);
     for (uint32_t i = 0; i < p->identity->n_nodes; i++) {

@@ -9,5 +9,5 @@ cb_library(px_engine
     session/session.c session/session_conns.c session/session_gap.c session/session_level.c
     session/session_reads.c session/session_requests.c session/session_send.c
     leader/leader_cluster.c leader/leader_nodes.c leader/leader_reset.c leader/leader_stream.c
-    leader/leader_watch.c
+    leader/leader_reach.c leader/leader_watch.c
   LINK px_protocol cb_wire cb_base)

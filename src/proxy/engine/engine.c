@@ -114,6 +114,11 @@ void engine_watch_closed(struct engine *e, uint32_t node, uint64_t now_ns)
     leader_watch_closed(e->leader, node);
 }
 
+void engine_reach_done(struct engine *e, uint32_t node, bool has_reply)
+{
+    leader_reach_done(e->leader, node, has_reply);
+}
+
 /* ---- time ---- */
 
 void engine_tick(struct engine *e, uint64_t now_ns)

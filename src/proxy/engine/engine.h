@@ -24,6 +24,7 @@
 
 struct engine;
 struct engine_client;
+struct wire_reach;
 
 /* What an operator wants to read in the log. */
 enum engine_note {
@@ -76,6 +77,8 @@ struct engine_ops {
     /* Ask this node to say who leads, for as long as it can: engine_watch_told, and once it ends
      * engine_watch_closed. To each node one such question at a time. */
     void (*watch_open)(void *ctx, uint32_t node);
+    /* Adds the proxy's identity to the report, and sends it. engine_reach_done follows. */
+    void (*reach_send)(void *ctx, uint32_t node, const struct wire_reach *m);
 
     /* The cluster has a node at `address`, whose number this is from now on; whoever had it before
      * is asked nothing any more. False: that is no address. */
@@ -174,6 +177,7 @@ void engine_watch_told(struct engine *e,
                        const struct wire_leadership *m,
                        uint64_t now_ns);
 void engine_watch_closed(struct engine *e, uint32_t node, uint64_t now_ns);
+void engine_reach_done(struct engine *e, uint32_t node, bool has_reply);
 
 /* ---- time and process ---- */
 

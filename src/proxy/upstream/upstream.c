@@ -9,6 +9,8 @@
 
 #define SESSION_PATH "/coolbeans.v1.Queue/Session"
 #define WATCH_PATH "/coolbeans.v1.Queue/Watch"
+#define REACH_PATH "/coolbeans.v1.Queue/ReportReach"
+#define REACH_TIMEOUT_NS (2 * CB_NS_PER_S)
 
 struct upstream_node {
     struct upstream *upstream;
@@ -248,6 +250,25 @@ void upstream_watch(struct upstream *u, uint32_t node, const struct wire_watch *
     n->watch = rpc_client_stream(n->client, WATCH_PATH, &watch_callbacks, n);
     rpc_stream_send(n->watch, &request);
     rpc_stream_end(n->watch);
+    cb_buf_fini(&request);
+}
+
+static void on_reach_done(void *ctx, const struct rpc_status *status, struct cb_span reply)
+{
+    (void)reply;
+    const struct upstream_node *n = ctx;
+    const struct upstream *u = n->upstream;
+    if (u->destroyed == NULL) {
+        u->callbacks.reach_done(u->callbacks.ctx, number_of(n), status->code == RPC_OK);
+    }
+}
+
+void upstream_report_reach(struct upstream *u, uint32_t node, const struct wire_reach *m)
+{
+    struct upstream_node *n = &u->nodes[node];
+    struct cb_buf request = CB_BUF_NULL;
+    wire_reach_encode(m, &request);
+    (void)rpc_client_call(n->client, REACH_PATH, &request, REACH_TIMEOUT_NS, on_reach_done, n);
     cb_buf_fini(&request);
 }
 

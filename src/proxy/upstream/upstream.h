@@ -28,6 +28,7 @@ struct upstream_callbacks {
     /* Of a watch: this node says who leads; and it has ended, or never began. */
     void (*told)(void *ctx, uint32_t node, const struct wire_leadership *m);
     void (*unwatched)(void *ctx, uint32_t node);
+    void (*reach_done)(void *ctx, uint32_t node, bool has_reply);
 };
 
 /* Of `n_max` nodes at most, of which none is known; `rpc` must outlive it. */
@@ -45,6 +46,8 @@ void upstream_send(struct upstream *u, uint32_t node, const struct wire_to_node 
 
 /* Asks who leads: `told` with each change, until `unwatched`. Not while one is open. */
 void upstream_watch(struct upstream *u, uint32_t node, const struct wire_watch *who);
+/* Sends a report on the watch's connection. `reach_done` follows. */
+void upstream_report_reach(struct upstream *u, uint32_t node, const struct wire_reach *m);
 
 /* Ends all streams and channels, frees `u`, then calls `cb`. */
 void upstream_destroy(struct upstream *u, void (*cb)(void *ctx), void *ctx);

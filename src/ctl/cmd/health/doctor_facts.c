@@ -80,6 +80,30 @@ static void ask_for_proxies(struct doctor_facts *f, const struct ctl_member *lea
     wire_status_fini(&s);
 }
 
+bool doctor_is_stranded(const struct doctor_facts *f, const char *proxy_name)
+{
+    for (uint32_t i = 0; i < f->n_stranded; i++) {
+        if (strcmp(f->stranded[i].name, proxy_name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void ask_for_stranded(struct doctor_facts *f, const struct ctl_member *m)
+{
+    struct wire_status s = {.id = 0};
+    bool has_some = ctl_status_value(m, "stranded_proxies") > 0 &&
+                    ctl_status_fetch(m->dialed, STATUS_TIMEOUT_NS, &s);
+    for (uint32_t i = 0; has_some && i < s.n_stranded; i++) {
+        if (!doctor_is_stranded(f, s.stranded[i].name)) {
+            f->stranded = cb_realloc(f->stranded, (f->n_stranded + 1) * sizeof(*f->stranded));
+            f->stranded[f->n_stranded++] = s.stranded[i];
+        }
+    }
+    wire_status_fini(&s);
+}
+
 static uint64_t count_forgotten(const struct ctl_policies *all)
 {
     uint64_t sum = 0;
@@ -121,6 +145,7 @@ void doctor_facts_gather(struct doctor_facts *f,
     ctl_repair_find_moved(&f->status, ctl_targets_timeout_ms(t));
     for (unsigned i = 0; i < f->status.n; i++) {
         f->members[i] = member_of(&f->status.members[i]);
+        ask_for_stranded(f, &f->status.members[i]);
     }
     if (ctl_status_leader(&f->status) != NULL) {
         ask_for_proxies(f, ctl_status_leader(&f->status));
@@ -142,6 +167,7 @@ void doctor_facts_fini(struct doctor_facts *f)
 {
     cb_free(f->proxies);
     cb_free(f->locked_out);
+    cb_free(f->stranded);
     ctl_policies_fini(&f->policies);
     ctl_tubes_fini(&f->tubes);
 }

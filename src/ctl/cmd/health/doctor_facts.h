@@ -43,6 +43,8 @@ struct doctor_facts {
     uint32_t n_proxies;
     struct wire_watch *locked_out;
     uint32_t n_locked_out;
+    struct wire_watch *stranded; /* proxies that reach a member, but cannot use the leader */
+    uint32_t n_stranded;
     struct ctl_policies policies; /* empty if they cannot be read */
     struct ctl_tubes tubes;       /* the same, and unless groups are used or puts refused */
     uint64_t forgotten_puts;      /* by all policies together */
@@ -57,6 +59,7 @@ void doctor_facts_gather(struct doctor_facts *f,
                          const struct ctl_targets *t,
                          const char *given_nodes);
 void doctor_facts_fini(struct doctor_facts *f);
+bool doctor_is_stranded(const struct doctor_facts *f, const char *proxy_name);
 
 /* Returns the subject of advice about a proxy, from the fields that it has reported. */
 struct cb_advice

@@ -479,12 +479,17 @@ static void judge_job_size(const struct visit *v, const struct wire_proxy *p)
     }
 }
 
-static void judge_locked_out(const struct visit *v, const struct wire_watch *w)
+static void judge_unserved(const struct visit *v, const struct wire_watch *w, bool is_stranded)
 {
     char label[DOCTOR_LABEL_MAX];
     struct visit of_proxy = *v;
     of_proxy.subject = doctor_label(w->host, w->address, label);
     of_proxy.advice = doctor_proxy_subject(v->facts, w->host, w->installation);
+    if (is_stranded) {
+        found(&of_proxy, &check_proxy_stranded,
+              "this proxy reaches other members, but not the leader");
+        return;
+    }
     found(&of_proxy, &check_proxy_locked_out,
           "this proxy belongs to cluster %016" PRIx64 ", but these nodes are cluster %016" PRIx64,
           w->cluster, v->facts->status.cluster);
@@ -501,7 +506,7 @@ static bool is_member_address(const struct ctl_status *s, const char *address)
 
 static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
 {
-    if (!p->is_attached) {
+    if (!p->is_attached && !doctor_is_stranded(v->facts, p->name)) {
         found(v, &check_proxy_detached,
               "this proxy has a session, but no connection to the leader");
     }
@@ -582,7 +587,10 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
         judge_proxy(&v, &f->proxies[i]);
     }
     for (uint32_t i = 0; i < f->n_locked_out; i++) {
-        judge_locked_out(&v, &f->locked_out[i]);
+        judge_unserved(&v, &f->locked_out[i], false);
+    }
+    for (uint32_t i = 0; i < f->n_stranded; i++) {
+        judge_unserved(&v, &f->stranded[i], true);
     }
 }
 

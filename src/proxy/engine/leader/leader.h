@@ -52,6 +52,8 @@ void leader_stop(struct leader *l);
 /* Returns true, and abandons the stream, if its node no longer leads this cluster. */
 bool leader_refuse(struct leader *l, const struct wire_attached *a);
 void leader_accept(struct leader *l, const struct wire_attached *a);
+/* The leader has confirmed a message that was sent at this time. */
+void leader_note_confirmed(struct leader *l, uint64_t sent_ns);
 /* Closes the stream, logs why, and tries another node. */
 void leader_abandon(struct leader *l, enum engine_note why, uint64_t number);
 /* Causes the event cluster_reset, and tries the same node again. */
@@ -63,6 +65,7 @@ void leader_stream_closed(struct leader *l, const char *text, const char *hint);
 
 void leader_watch_report(struct leader *l, uint32_t node, const struct wire_leadership *m);
 void leader_watch_closed(struct leader *l, uint32_t node);
+void leader_reach_done(struct leader *l, uint32_t node, bool has_reply);
 /* While the proxy has a lease, its clients may hold jobs, so it stays with its cluster's state. */
 void leader_tick(struct leader *l, bool has_session, bool has_lease);
 uint64_t leader_wake_ns(const struct leader *l);

@@ -188,4 +188,5 @@ void leader_tick(struct leader *l, bool has_session, bool has_lease)
     }
     leader_reset_tick(l, has_lease);
     leader_watch_tick(l);
+    leader_reach_tick(l);
 }

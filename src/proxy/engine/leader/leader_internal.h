@@ -6,6 +6,20 @@
 #include "common/base/cb_rng.h"
 #include "proxy/engine/leader/leader.h"
 
+/* The size of the reports that a node has replied to during this stall. */
+enum leader_proof { LEADER_PROOF_NONE, LEADER_PROOF_SMALL, LEADER_PROOF_LARGE };
+
+struct leader_reach {
+    enum leader_proof proof;
+    enum leader_proof awaited; /* after a reply to the report in flight; NONE: there is none */
+};
+
+/* A series of failed streams. The times are 0 while there is none. */
+struct leader_outage {
+    uint64_t term;
+    uint64_t first_ns, last_ns; /* moments without an accepted stream */
+};
+
 struct leader_node {
     char address[CB_ADDRESS_MAX];
     bool is_configured;
@@ -19,6 +33,7 @@ struct leader_node {
     uint64_t noted;                  /* the same, as last logged */
     struct wire_leadership *unheard; /* its last report, while that does not count; else NULL */
     struct wire_leadership *report;  /* the last one on the open watch, if of this cluster */
+    struct leader_reach reach;
 };
 
 enum leader_stream { LEADER_NO_STREAM, LEADER_OPENED, LEADER_ACCEPTED };
@@ -38,6 +53,7 @@ struct leader {
     bool has_cluster;       /* it was chosen */
     uint64_t choose_ns;     /* when it must be; ENGINE_NEVER: no node has reported yet */
     uint64_t led_term;      /* the latest in which a node is known to lead */
+    uint64_t leader_id;     /* of that node; 0: unknown */
     uint64_t attached_term; /* of the last leader that was accepted */
     uint64_t advanced_ns;   /* when led_term or the member list last advanced */
 
@@ -48,6 +64,8 @@ struct leader {
     uint32_t hints;      /* followed since the last success or pause */
     uint64_t retry_ns;   /* of the stream */
     uint64_t failing_ns; /* when the first attempt since the last success began */
+    struct leader_outage outage;
+    uint64_t reported_ns; /* when reports of its reach were last due */
 };
 
 static inline bool leader_is_tried(const struct leader_node *n)
@@ -88,6 +106,10 @@ void leader_follow(struct leader *l, uint32_t node, uint64_t term);
 /* Takes the report of a node of this cluster. */
 void leader_watch_take(struct leader *l, uint32_t node, const struct wire_leadership *m);
 void leader_watch_tick(struct leader *l);
+
+/* leader_reach.c */
+void leader_reach_tick(struct leader *l);
+uint64_t leader_reach_wake_ns(const struct leader *l);
 
 /* leader_reset.c */
 void leader_reset_tick(struct leader *l, bool has_lease);

@@ -59,7 +59,7 @@ uint64_t leader_wake_ns(const struct leader *l)
     for (const struct leader_node *n = l->nodes; n < l->nodes + l->n_nodes; n++) {
         wake = !n->is_watched && leader_is_tried(n) ? cb_min(wake, n->retry_ns) : wake;
     }
-    return wake;
+    return cb_min(wake, leader_reach_wake_ns(l));
 }
 
 bool leader_refuse(struct leader *l, const struct wire_attached *a)

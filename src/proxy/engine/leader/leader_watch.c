@@ -42,6 +42,9 @@ void leader_watch_take(struct leader *l, uint32_t node, const struct wire_leader
     if (has_wrong_leader(l)) {
         leader_abandon(l, ENGINE_NOTE_OLDER_MEMBERS, 0);
     }
+    if (m->term >= l->led_term && m->leader_id != 0) {
+        l->leader_id = m->leader_id;
+    }
     uint32_t led_by = leader_find(l, m->leader);
     if (leader_is_older_list(l, m->members_index) || led_by == l->n_nodes ||
         m->term < l->led_term || (m->term == l->led_term && l->stream != LEADER_NO_STREAM)) {

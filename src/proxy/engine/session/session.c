@@ -155,6 +155,7 @@ static void confirm(struct session *s, uint64_t seq)
     if (st->probe_seq != 0 && seq >= st->probe_seq) {
         st->probe_seq = 0;
         s->lease.renewed_ns = st->probe_ns;
+        leader_note_confirmed(s->leader, st->probe_ns);
         s->lease.is_fenced = s->env->now_ns >= fence_ns(s);
     }
 }

@@ -132,8 +132,9 @@ static void on_serving(void *data, bool serving)
     ((struct core_rig *)data)->is_serving = serving;
 }
 
-static void on_led(void *data, uint64_t term, const char *leader)
+static void on_led(void *data, uint64_t term, uint64_t id, const char *leader)
 {
+    (void)id;
     struct core_rig *r = data;
     r->led_term = term;
     snprintf(r->led_by, sizeof(r->led_by), "%s", leader);

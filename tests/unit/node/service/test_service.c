@@ -360,7 +360,7 @@ static void a_proxy_of_another_cluster_is_refused(void **state)
 {
     (void)state;
     proposer_role(proposer, true, 1, "");
-    service_set_cluster(service, 77);
+    service_set_cluster(service, 77, 1);
     struct peer p;
     for (uint64_t cluster = 76; cluster <= 77; cluster++) {
         peer_open(&p);
@@ -439,13 +439,13 @@ static void who_watches_is_told_of_each_leader(void **state)
     (void)state;
     struct watch early, late;
     watch_open(&early);
-    service_set_leader(service, 1, "");
-    service_set_leader(service, 2, "n2:1");
+    service_set_leader(service, 1, 1, "");
+    service_set_leader(service, 2, 1, "n2:1");
     watch_await(&early, 2, "n2:1");
     watch_open(&late);
     watch_await(&late, 2, "n2:1");
     for (uint64_t term = 3; term <= 100; term++) {
-        service_set_leader(service, term, term % 2 == 0 ? "n2:1" : "n1:1");
+        service_set_leader(service, term, 1, term % 2 == 0 ? "n2:1" : "n1:1");
     }
     watch_await(&early, 100, "n2:1");
     watch_await(&late, 100, "n2:1");
@@ -454,7 +454,7 @@ static void who_watches_is_told_of_each_leader(void **state)
     while (!early.is_closed) {
         uv_run(&loop, UV_RUN_DEFAULT);
     }
-    service_set_leader(service, 101, "n1:1");
+    service_set_leader(service, 101, 1, "n1:1");
     watch_await(&late, 101, "n1:1");
     static const char *const members[] = {"n1:1", "n4:1"};
     service_set_members(service, 17, members, 2);
@@ -569,7 +569,7 @@ static void nodes_of_another_cluster_are_refused(void **state)
 {
     (void)state;
     struct answer a;
-    service_set_cluster(service, 78);
+    service_set_cluster(service, 78, 1);
     (void)call(&a, "/coolbeans.v1.Cluster/Clock", "\x08\x4d\x10\x02", 4);
     assert_int_equal(a.code, RPC_PERMISSION_DENIED);
     (void)call(&a, "/coolbeans.v1.Cluster/Digests", "\x08\x4d\x10\x02", 4);

@@ -16,3 +16,4 @@ cb_test(test_engine_refusal SOURCES test_engine_refusal.c engine_rig.c LINK px_e
 cb_test(test_engine_flow SOURCES test_engine_flow.c engine_rig.c LINK px_engine)
 cb_test(test_engine_early SOURCES test_engine_early.c engine_rig.c LINK px_engine)
 cb_test(test_engine_jobs SOURCES test_engine_jobs.c engine_rig.c LINK px_engine)
+cb_test(test_engine_reach SOURCES test_engine_reach.c engine_rig.c LINK px_engine)

@@ -83,6 +83,13 @@ static void watch_open(void *ctx, uint32_t node)
     r->is_watched[node] = true;
 }
 
+static void reach_send(void *ctx, uint32_t node, const struct wire_reach *m)
+{
+    struct rig_reach *reach = &((struct rig *)ctx)->reach[node];
+    assert_false(reach->is_awaited);
+    *reach = (struct rig_reach){reach->count + 1, true, *m};
+}
+
 static bool node_found(void *ctx, uint32_t node, const char *address)
 {
     struct rig *r = ctx;
@@ -236,6 +243,7 @@ void rig_init_with(struct rig *r, struct engine_config own)
         .stream_close = stream_close,
         .stream_send = stream_send,
         .watch_open = watch_open,
+        .reach_send = reach_send,
         .node_found = node_found,
         .other_cluster = other_cluster,
         .superseded = superseded,

@@ -17,6 +17,7 @@
 #include <cmocka.h>
 
 #include "common/base/cb_limits.h"
+#include "common/wire/wire_cluster.h"
 #include "proxy/engine/engine.h"
 
 #define RIG_CLIENTS_MAX 64
@@ -31,6 +32,13 @@ struct rig_client {
     struct cb_buf got;
     struct engine_delivery delivery; /* as its socket reports */
     bool has_ended;                  /* the same */
+};
+
+/* The reports that one node got. */
+struct rig_reach {
+    unsigned count;
+    bool is_awaited;
+    struct wire_reach last;
 };
 
 struct rig {
@@ -50,6 +58,7 @@ struct rig {
     bool is_open;
     bool hold_output;                  /* clients do not read */
     bool is_watched[ENGINE_NODES_MAX]; /* asked who leads; not in the trace */
+    struct rig_reach reach[RIG_NODES];
 };
 
 void rig_init(struct rig *r);

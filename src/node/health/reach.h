@@ -1,0 +1,36 @@
+/* The recent reports of proxies that cannot use every member (ADR 39). A proxy without a report
+ * counts as able to use all of them.
+ *
+ * Owns:      the reports, at most CB_SESSIONS_MAX. The list starts zeroed.
+ * Threads:   the loop's.
+ * Errors:    none. */
+#ifndef CB_NODE_HEALTH_REACH_H
+#define CB_NODE_HEALTH_REACH_H
+
+#include "common/wire/wire_cluster.h"
+#include "node/health/health.h"
+
+struct reach_entry {
+    struct wire_reach report;
+    bool is_local; /* the proxy runs on this member's host */
+    uint64_t expires_ns;
+};
+
+struct reach_list {
+    struct reach_entry *entries;
+    size_t n;
+};
+
+void reach_fini(struct reach_list *l);
+/* Replaces the proxy's previous report. */
+void reach_record(struct reach_list *l, const struct wire_reach *m, bool is_local, uint64_t now_ns);
+/* Drops the reports that have expired, and sets `proxies_lost` in each row. */
+void reach_update(struct reach_list *l, struct health_table *t);
+
+/* Returns true if the proxy reaches this member, but cannot use `leader`. */
+static inline bool reach_is_stranded(const struct reach_entry *e, uint64_t leader)
+{
+    return leader != 0 && e->report.stalled_on == leader;
+}
+
+#endif

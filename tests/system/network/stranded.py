@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+"""Leadership moves to a member that more proxies can use, and a broken proxy does not move it around."""
+
+import time
+
+from cbtest import lab, testing
+from cbtest.cluster import Cluster
+from cbtest.testing import check, equal, until
+
+LARGE = b"x" * 2000
+OUTAGE_MAX_S = 20
+
+
+class Site:
+    """Three hosts with a node and a proxy, and `app` with only the proxy p4. Each proxy has a client with a job."""
+
+    def __init__(self, net):
+        self.drop()  # the previous test's rules outlast its switch
+        self.hosts, self.app = net.hosts(), net.host(21)
+        for host in self.hosts + [self.app]:
+            host.shell("ip link set eth0 gso_max_segs 1")  # the switch must see the packets of a real wire
+        self.c = Cluster(net, "stranded", hosts=self.hosts, proxy_hosts=self.hosts + [self.app]).start_all()
+        until("a healthy cluster", 30, lambda: self.c.report()["survives"] == 1, every=0.2)
+        self.c.tool("transfer-leader", "n1", self.c.via_nodes)
+        self.clients = [self.c.client(i, timeout=60) for i in range(4)]
+        self.jobs = []
+        for client in self.clients:
+            client.put(b"held", ttr=3600)
+            self.jobs.append(client.reserve()[0])
+        until("the new leader's verdicts", 30, lambda: self.c.report()["survives"] == 1, every=0.2)
+        self.elections_before = self.elections()
+
+    def elections(self):
+        return sum(len(self.c.lines(name, "role=leader")) for name in self.c.names)
+
+    def moves(self):
+        return self.elections() - self.elections_before
+
+    def drop(self, *matches):
+        """The switch drops these packets between hosts. The test's own connections are not affected."""
+        rules = "".join(f"{match} drop; " for match in matches)
+        lab.shell("nft add table bridge lab", "nft delete table bridge lab",
+                  f"nft 'table bridge lab {{ chain out {{ type filter hook forward priority 0; {rules} }}; }}'")
+
+    def stranded(self):
+        findings = self.c.tool.json("doctor", self.c.via_nodes, code=None)["findings"]
+        return [f["subject"] for f in findings if f["check"] == "proxy_stranded"]
+
+    def recovers(self, command, kept=(1, 2, 3)):
+        began = time.monotonic()
+        command()
+        seconds = time.monotonic() - began
+        testing.say(f"served after {seconds:.1f} s")
+        check(seconds < OUTAGE_MAX_S, f"the outage lasted {seconds:.1f} s")
+        self.still_hold_jobs(*kept)
+        check(self.c.leader() != "n1", "the faulty host leads")
+
+    def still_hold_jobs(self, *proxies):
+        for i in proxies:
+            self.clients[i].touch(self.jobs[i])
+
+    def serve(self, seconds, *proxies):
+        for _ in range(seconds):
+            self.still_hold_jobs(*proxies)
+            time.sleep(1)  # the test shows that nothing happens during this time
+
+
+def large_packets_of(host):
+    return [f"ip {side} {host.address} ip length > 1400" for side in ("saddr", "daddr")]
+
+
+def a_new_firewall(net):
+    s = Site(net)
+    s.drop(f"ip daddr {s.hosts[0].address} tcp flags & (syn|ack) == syn")
+    s.c.kill("p4")
+    s.c.start("p4")
+    s.recovers(lambda: s.c.client(3, timeout=60).put(b"job"), kept=(0, 1, 2))
+
+
+def a_path_that_drops_large_puts(net):
+    s = Site(net)
+    s.drop(*large_packets_of(s.hosts[0]))
+    s.recovers(lambda: s.clients[3].put(LARGE))
+
+
+def a_path_that_drops_large_replies(net):
+    s = Site(net)
+    s.clients[1].put(LARGE)
+    s.c.wait_caught_up()
+    s.drop(large_packets_of(s.hosts[0])[0])
+    s.recovers(lambda: equal(s.clients[1].reserve()[1], LARGE, "the body"))
+
+
+def a_firewall_that_passes_only_raft(net):
+    s = Site(net)
+    s.drop(*(f"ip {side} {s.hosts[0].address} tcp dport 11301" for side in ("saddr", "daddr")))
+    s.recovers(lambda: s.clients[3].put(b"job"))
+
+
+def a_followers_broken_host_does_not_get_to_lead(net):
+    s = Site(net)
+    s.drop(*large_packets_of(s.hosts[1]))
+    s.clients[1].send(b"put 0 0 60 %d\r\n%s\r\n" % (len(LARGE), LARGE))
+    until("doctor names the proxy", 30, lambda: s.stranded() == [f"host-12/{s.c.proxies['p2']}"], every=0.5)
+    s.serve(20, 0, 2, 3)
+    equal(s.moves(), 0, "the changes of leader")
+    s.drop()
+    until("doctor is content", 30, lambda: s.stranded() == [], every=0.5)
+
+
+def a_proxy_that_reaches_one_follower(net):
+    s = Site(net)
+    s.c.kill("p3")
+    s.drop(*(f"ip saddr {s.app.address} ip daddr {s.hosts[i].address}" for i in (0, 2)))
+    s.serve(630, 0, 1)  # outlasts the time for which a former leader is passed over
+    testing.say(f"{s.moves()} changes of leader")
+    check(s.moves() <= 1, "leadership moves around")
+    s.still_hold_jobs(3)
+
+
+lab.main([a_path_that_drops_large_puts, a_new_firewall, a_path_that_drops_large_replies,
+          a_firewall_that_passes_only_raft, a_followers_broken_host_does_not_get_to_lead,
+          a_proxy_that_reaches_one_follower])
