@@ -1,4 +1,4 @@
-cb_library(nd_node SOURCES node.c
+cb_library(nd_node SOURCES node.c node_service.c
   LINK nd_options nd_report nd_history nd_jobs nd_service nd_members nd_upkeep nd_datadir nd_loop nd_core nd_replica
   PRIVATE PkgConfig::UV)
 target_compile_definitions(nd_node PRIVATE CB_VERSION="${PROJECT_VERSION}")

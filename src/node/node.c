@@ -14,20 +14,11 @@
 #include "common/sys/cb_recovery.h"
 #include "common/sys/cb_service.h"
 #include "common/sys/cb_trace.h"
-#include "node/datadir/datadir.h"
 #include "node/datadir/replaced.h"
-#include "node/history/history.h"
-#include "node/jobs/jobs.h"
-#include "node/jobs/jobs_admin.h"
-#include "node/loop/loop.h"
-#include "node/members/members.h"
+#include "node/node_internal.h"
 #include "node/replica/replica_uv.h"
-#include "node/report/report.h"
-#include "node/service/service.h"
-#include "node/service/service_dial.h"
 #include "node/upkeep/upkeep_anchor.h"
 #include "node/upkeep/upkeep_disk.h"
-#include "node/upkeep/upkeep_memory.h"
 #include "node/upkeep/upkeep_ready.h"
 #include "node/upkeep/upkeep_room.h"
 #include "node/upkeep/upkeep_scrub.h"
@@ -37,96 +28,13 @@
 #define WORKER_MS 5000
 #define STOP_POLL_MS 10
 #define UPKEEP_MS 1000
-#define LAST_WORDS_MAX 512
 
 _Static_assert(LOOP_NEVER == JSM_NEVER && DATADIR_UNKNOWN == CORE_SPACE_UNKNOWN &&
                    NODE_OPTION_UNSET == BUDGET_CACHE_AUTO,
                "handed through");
 
-struct node {
-    struct node_options *options;
-    const struct cb_clock *clock;
-
-    uv_loop_t loop;
-    uv_prepare_t before_sleep;
-    uint64_t turn_cpu_ns;
-    uv_async_t durable; /* from the store's thread */
-    uv_signal_t sigterm, sigint, sighup;
-    struct loop_timer core_timers[CORE_TIMER_COUNT], members_timer;
-
-    struct tls *tls; /* NULL: none */
-    struct rpc *rpc;
-    struct service *service; /* NULL once it is closed */
-    struct service_dial *dial;
-    struct jobs *jobs;
-    struct jobs_admin admin;
-    struct history *history;
-    struct datadir dir;
-    struct members *members;
-    struct core *core;
-    struct replica_uv *raft; /* NULL until the node takes part */
-    struct upkeep_room *room;
-    struct upkeep_scrub *scrub;
-    struct upkeep_memory memory;
-    struct upkeep_anchor *anchor;
-    uv_timer_t upkeep_timer;
-    struct cb_pending_watch pending;
-    struct report report;
-
-    bool is_loading; /* the loop runs on another thread, and must touch nothing above */
-    bool must_reload;
-    bool is_stopping;
-    uv_timer_t stop_timer;
-    uint64_t stop_by_ms;
-    char last_words[LAST_WORDS_MAX]; /* "": it ends because it was told to */
-};
-
 static void stop(struct node *n, const char *why);
 static void open_log(void *data);
-
-/* ---- from the service ---- */
-
-static void on_status(void *data, struct wire_status *out)
-{
-    struct node *n = data;
-    report_status(&n->report, out);
-}
-
-static bool
-on_exchange(void *data, const struct wire_exchange_request *q, struct wire_exchange_reply *out)
-{
-    const struct node *n = data;
-    return members_exchange(n->members, q, out);
-}
-
-static bool on_state_asked(void *data, const struct wire_state_request *q, struct rpc_call *call)
-{
-    const struct node *n = data;
-    return members_state_asked(n->members, q, call);
-}
-
-static void on_state_cancelled(void *data, uint64_t asker, uint64_t copy)
-{
-    const struct node *n = data;
-    core_state_cancel(n->core, asker, copy);
-}
-
-static void on_change_asked(void *data, const struct wire_change_request *q, struct rpc_call *call)
-{
-    const struct node *n = data;
-    members_change(n->members, q, call);
-}
-
-static void on_watch(void *data, const struct wire_watch *who, bool is_open)
-{
-    struct node *n = data;
-    report_watch(&n->report, who, is_open);
-}
-
-static void on_reach(void *data, const struct wire_reach *m, bool is_local)
-{
-    core_record_reach(((struct node *)data)->core, m, is_local);
-}
 
 /* ---- from the members ---- */
 
@@ -471,39 +379,6 @@ static uint64_t memory_limit_of(const struct node_options *o)
     return cb_min(o->memory_limit, process_memory().limit);
 }
 
-static void start_service(struct node *n)
-{
-    const struct service_source source = {
-        .data = n,
-        .status = on_status,
-        .exchange = on_exchange,
-        .state = on_state_asked,
-        .change = on_change_asked,
-        .cancel_state = on_state_cancelled,
-        .watch = on_watch,
-        .reach = on_reach,
-    };
-    struct cb_buf error = CB_BUF_NULL;
-    uint64_t memory_limit = memory_limit_of(n->options);
-    upkeep_memory_fit_libraries(memory_limit);
-    n->rpc = rpc_create(&n->loop);
-    rpc_set_io_threads(n->rpc, (unsigned)n->options->io_threads);
-    n->dial = service_dial_create(n->rpc, n->clock);
-    n->service = service_create(n->rpc, &source, memory_limit);
-    if (!service_listen(n->service, n->options->listen_grpc, &error)) {
-        cb_die("%.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
-    }
-    service_set_proposer(n->service, core_proposer(n->core));
-    struct rpc_server *server = service_server(n->service);
-    const uint64_t *cluster = &members_identity(n->members)->cluster;
-    const struct history_config history = {n->core, n->clock, n->options->data_dir, cluster,
-                                           &n->options->history_bytes};
-    n->jobs = jobs_create(&n->loop, server, core_proposer(n->core), cluster);
-    jobs_admin_init(&n->admin, server, core_proposer(n->core), cluster);
-    n->history = history_create(&n->loop, server, &history);
-    service_start(n->service);
-}
-
 static void open_directory(struct node *n)
 {
     const char *path = n->options->data_dir;
@@ -693,7 +568,7 @@ _Noreturn void node_run(struct node_options *options)
         reload(n);
     }
     CB_ASSERT(uv_prepare_start(&n->before_sleep, on_before_sleep) == 0);
-    start_service(n);
+    node_start_service(n, memory_limit_of(n->options));
     start_upkeep(n);
     say_ready(n);
     members_start(n->members); /* open_log follows */
