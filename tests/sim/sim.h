@@ -390,8 +390,8 @@ void sim_resets_applied(struct sim_node *n,
                         const struct replica_entry *e,
                         const struct jsm *machine);
 bool sim_resets_were_made(const struct sim *s);
-/* A leader may have gone back to a list from before `n` was added, and `n` cannot tell. */
-bool sim_resets_may_undo_member(const struct sim_node *n);
+/* Returns an excuse if a leader may have gone back to a list from before `n` was added. */
+enum sim_excuse sim_resets_excuse_removal(const struct sim_node *n);
 /* Returns true if `n` leads a term of which another member has applied entries that `n` lacks. */
 bool sim_resets_term_was_used(const struct sim_node *n);
 void sim_resets_end(struct sim *s);

@@ -273,7 +273,8 @@ static _Noreturn void die_in_replica(void *data, const char *sentence)
 static _Noreturn void die_for_good(void *data, const char *sentence)
 {
     struct sim_node *n = data;
-    bool is_unlisted = sim_members_was_removed(n) || sim_resets_may_undo_member(n);
+    bool is_unlisted =
+        sim_members_was_removed(n) || sim_excuse(n->sim, sim_resets_excuse_removal(n));
     if (strstr(sentence, "was removed") == NULL || !is_unlisted) {
         sim_fail(n->sim, "death", "node %u ended itself for good: %s", (unsigned)n->id, sentence);
     }

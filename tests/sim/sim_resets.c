@@ -257,11 +257,16 @@ static bool has_lost_its_admission(const struct sim_node *n)
            descends(first->state, members[n->id].state);
 }
 
-bool sim_resets_may_undo_member(const struct sim_node *n)
+enum sim_excuse sim_resets_excuse_removal(const struct sim_node *n)
 {
     const struct sim *s = n->sim;
-    return sim_resets_were_made(s) && s->options.first < s->options.nodes &&
-           (!s->resets->keeps_majority || has_lost_its_admission(n));
+    if (!sim_resets_were_made(s) || s->options.first == s->options.nodes) {
+        return SIM_NO_EXCUSE;
+    }
+    if (!s->resets->keeps_majority) {
+        return SIM_EXCUSE_majority_reset;
+    }
+    return has_lost_its_admission(n) ? SIM_EXCUSE_admission_erased : SIM_NO_EXCUSE;
 }
 
 bool sim_resets_term_was_used(const struct sim_node *n)
