@@ -266,6 +266,12 @@ struct model {
     /* NULL, or told of each result when it is made: later in the same entry its session may end. */
     void (*on_answer)(void *data, uint64_t session, const struct jsm_result *r);
     void (*on_incident)(void *data, enum model_incident what, uint64_t job); /* may be NULL */
+    /* NULL, or called after each JOB_DELETE, JOB_BURY and JOB_KICK. `before` is a shallow copy of
+     * the job, or NULL if there was none. */
+    void (*on_job_change)(void *data,
+                          const struct cb_command *q,
+                          const struct model_job *before,
+                          const struct cb_reply *reply);
     void *on_answer_data;
 };
 

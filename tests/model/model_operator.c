@@ -208,6 +208,17 @@ static struct cb_reply change_job(struct model *m, const struct cb_command *q)
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = q->id};
 }
 
+static struct cb_reply change_and_report(struct model *m, const struct cb_command *q)
+{
+    const struct model_job *j = model_job(m, q->id);
+    const struct model_job before = j != NULL ? *j : (struct model_job){0};
+    const struct cb_reply reply = change_job(m, q);
+    if (m->on_job_change != NULL) {
+        m->on_job_change(m->on_answer_data, q, before.id != 0 ? &before : NULL, &reply);
+    }
+    return reply;
+}
+
 static struct cb_reply pause_tube(struct model *m, const struct cb_command *q)
 {
     if (q->delay > 0 && model_refuses_kept_pause(m, q->tube)) {
@@ -235,7 +246,7 @@ static struct cb_reply operate(struct model *m, const struct cb_command *q)
         return model_schedule_operate(m, q);
     }
     if (q->op == CB_OP_JOB_DELETE || q->op == CB_OP_JOB_BURY || q->op == CB_OP_JOB_KICK) {
-        return change_job(m, q);
+        return change_and_report(m, q);
     }
     if (q->op == CB_OP_LEASE) {
         return lease(m, q);

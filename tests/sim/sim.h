@@ -30,6 +30,7 @@
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
+#include "common/base/cb_map.h"
 #include "common/base/cb_rng.h"
 #include "common/sys/cb_clock.h"
 #include "history/history_check.h"
@@ -210,6 +211,7 @@ struct sim {
     struct sim_lasting *lasting; /* NULL unless a degradation stays right now */
     struct sim_apps *apps;
     struct sim_resets *resets; /* NULL without options.has_resets */
+    struct cb_map job_changes; /* by job: an operator's change that may still reach the log */
     uint64_t last_instance, last_incarnation;
     struct sim_counters counters;
     uint64_t judged[HIST_PROPERTY_COUNT];
@@ -362,6 +364,17 @@ void sim_answers_closed_grant(
     void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
 /* Makes some of the message's deletes, kicks and buries conditional. */
 void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, struct wire_to_node *m);
+
+/* ---- sim_job_changes.c ---- */
+
+void sim_job_changes_start(struct sim *s);
+/* A put has reached a node. Sometimes deletes the jobs that it can update, while it is in flight. */
+void sim_job_changes_race(struct sim *s, struct cb_span body);
+/* For the oracle's on_job_change; `data` is the simulation. */
+void sim_job_changes_applied(void *data,
+                             const struct cb_command *q,
+                             const struct model_job *before,
+                             const struct cb_reply *reply);
 
 /* ---- sim_apps.c: without options.has_apps there are no applications ---- */
 

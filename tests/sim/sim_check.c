@@ -187,6 +187,7 @@ void sim_check_start(struct sim *s)
         .on_given_away = given_away,
         .on_closed_grant = sim_answers_closed_grant,
         .on_incident = sim_apps_incident,
+        .on_job_change = sim_job_changes_applied,
     };
     s->answers = sim_answers_create();
     s->check = cb_calloc(1, sizeof *s->check);

@@ -104,6 +104,15 @@
     X(grants_uncounted, "grants that reached no client and did not count")                         \
     X(leases_refused, "requests for the maintenance lease while another tool held it")             \
     X(calls_lost, "calls of an operator that a leader failed when it stepped down")                \
+    X(operator_deletes, "jobs that JOB_DELETE deleted")                                            \
+    X(operator_buries, "jobs that JOB_BURY buried")                                                \
+    X(operator_kicks, "jobs that JOB_KICK kicked")                                                 \
+    X(operator_forced, "reserved jobs that these three operations changed")                        \
+    X(operator_refused, "such operations that were refused")                                       \
+    X(operator_lost, "calls with them that a leader failed when it stepped down")                  \
+    X(revisions_matched, "deletes with a revision that were applied")                              \
+    X(revisions_outdated, "deletes that were refused only because of a newer put")                 \
+    X(revisions_waited, "calls with a revision that had to wait for entries in flight")            \
     X(conditional_requests, "requests that were made conditional on the job's state")              \
     X(unhealthy_passed_over, "unhealthy members that a transfer of leadership passed over")        \
     X(held_puts_reported, "statuses checked while a put was held back")                            \

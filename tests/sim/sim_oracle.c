@@ -318,6 +318,15 @@ static void pass_incident(void *data, enum model_incident what, uint64_t job)
     o->env.on_incident(o->env.data, what, job);
 }
 
+static void pass_job_change(void *data,
+                            const struct cb_command *q,
+                            const struct model_job *before,
+                            const struct cb_reply *reply)
+{
+    const struct sim_oracle *o = data;
+    o->env.on_job_change(o->env.data, q, before, reply);
+}
+
 struct sim_oracle *sim_oracle_create(const struct sim_oracle_env *env)
 {
     struct sim_oracle *o = cb_calloc(1, sizeof *o);
@@ -329,6 +338,7 @@ struct sim_oracle *sim_oracle_create(const struct sim_oracle_env *env)
     o->model->on_answer = sim_oracle_answered;
     o->model->on_closed_grant = sim_oracle_closed_grant;
     o->model->on_incident = env->on_incident != NULL ? pass_incident : NULL;
+    o->model->on_job_change = env->on_job_change != NULL ? pass_job_change : NULL;
     o->model->on_answer_data = o;
     entry_decoder_init(&o->decoder);
     append_mark(o, (struct sim_oracle_mark){.log_digest = jsm_log_digest(fresh)});

@@ -40,6 +40,10 @@ struct sim_oracle_env {
     void (*on_closed_grant)(
         void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
     void (*on_incident)(void *data, enum model_incident what, uint64_t job);
+    void (*on_job_change)(void *data,
+                          const struct cb_command *q,
+                          const struct model_job *before,
+                          const struct cb_reply *reply);
 };
 
 struct sim_oracle_counters {

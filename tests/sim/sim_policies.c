@@ -205,6 +205,7 @@ void sim_policies_rewrite(struct sim *s, struct wire_to_node *m)
                 sc_body_append(&bodies[which], (uint64_t[]){BODIES, which}, BODY_SIZE);
             }
             q->body = cb_buf_span(&bodies[which]);
+            sim_job_changes_race(s, q->body);
         }
     }
 }

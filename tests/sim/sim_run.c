@@ -184,6 +184,7 @@ static void start(struct sim *s)
     sim_members_start(s);
     sim_operator_start(s);
     sim_policies_start(s);
+    sim_job_changes_start(s);
 }
 
 static void bury(struct sim *s)
