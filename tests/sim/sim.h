@@ -599,8 +599,14 @@ void sim_answers_bind(struct sim_answers *a,
 /* That process asks what a reserve would be answered, and was told: for its client that is an
  * answer as any other. */
 void sim_answers_looks(struct sim_answers *a, uint64_t instance, const struct wire_to_node *m);
-/* Returns when the connection's last grant was applied. */
-uint64_t sim_answers_granted_ns(const struct sim_answers *a, uint64_t instance, uint64_t conn);
+struct sim_grant {
+    uint64_t applied_ns;
+    bool is_late; /* the leader sent it so late that an ordered job must be confirmed first */
+};
+/* The leader sends this message to the session's proxy. */
+void sim_answers_sent(const struct sim_node *n, uint64_t session, const struct wire_to_proxy *m);
+struct sim_grant
+sim_answers_last_grant(const struct sim_answers *a, uint64_t instance, uint64_t conn);
 /* Of the puts that the log answered with this id by then, returns the time of the last but one. */
 uint64_t sim_answers_earlier_put_ns(const struct sim_answers *a, uint64_t id, uint64_t until_ns);
 void sim_answers_looked(struct sim_answers *a, uint64_t instance, const struct wire_to_proxy *m);

@@ -34,7 +34,8 @@ struct grants {
     const struct sim_delivery *delivery;
     uint64_t *requests;
     size_t n, cap;
-    uint64_t last_ns;
+    struct sim_grant last;
+    bool is_exempt; /* the last one confirms another, or some leader has sent it in time */
 };
 
 /* A read that asks what a reserve would be answered. */
@@ -148,7 +149,8 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
         struct grants *g = grants_of(a, session, r->conn);
         g->requests = room(g->requests, g->n, &g->cap, sizeof g->requests[0]);
         g->requests[g->n++] = r->request;
-        g->last_ns = sim_now(s);
+        g->last = (struct sim_grant){.applied_ns = sim_now(s)};
+        g->is_exempt = sim_oracle_model(s->oracle)->is_repeated_grant;
     }
     s->counters.puts_refused += r->outcome == JSM_OUT_OF_MEMORY;
     a->results = room(a->results, a->n_results, &a->cap_results, sizeof a->results[0]);
@@ -197,10 +199,44 @@ static struct look *find_look(const struct sim_answers *a, uint64_t instance, ui
     return NULL;
 }
 
-uint64_t sim_answers_granted_ns(const struct sim_answers *a, uint64_t instance, uint64_t conn)
+/* Returns true if the grant has less than half of its TTR left, and withholding the job
+ * costs it at most its first timeout (ADR 26). */
+static bool is_late(const struct sim_node *n, uint64_t session, const struct wire_result *r)
+{
+    const struct model_job *j = model_job(sim_oracle_model(n->sim->oracle), r->id);
+    const struct prop_clock_word clock = proposer_clock_tell(core_proposer(n->core));
+    if (core_applied(n->core)->index != sim_oracle_index(n->sim->oracle) || !clock.knows) {
+        return false;
+    }
+    if (j == NULL || j->group.len == 0) {
+        return j == NULL;
+    }
+    if (j->state != CB_STATE_RESERVED || j->holder->session->id != session ||
+        j->request != r->request) {
+        return j->timeouts <= 1;
+    }
+    return j->timeouts == 0 && j->deadline < clock.now_ns + j->ttr * CB_NS_PER_S / 2;
+}
+
+void sim_answers_sent(const struct sim_node *n, uint64_t session, const struct wire_to_proxy *m)
+{
+    for (uint32_t i = 0; i < m->n_results && n->sim->options.has_apps; i++) {
+        const struct wire_result *r = &m->results[i];
+        struct grants *g =
+            r->outcome == WIRE_RESERVED ? grants_of(n->sim->answers, session, r->conn) : NULL;
+        if (g != NULL && !g->is_exempt && g->requests[g->n - 1] == r->request) {
+            g->last.is_late = is_late(n, session, r);
+            g->is_exempt = !g->last.is_late;
+            n->sim->counters.grants_late += g->last.is_late;
+        }
+    }
+}
+
+struct sim_grant
+sim_answers_last_grant(const struct sim_answers *a, uint64_t instance, uint64_t conn)
 {
     const struct grants *g = cb_map_get(&a->grants, conn_key(instance, conn));
-    return g->last_ns;
+    return g->last;
 }
 
 uint64_t sim_answers_earlier_put_ns(const struct sim_answers *a, uint64_t id, uint64_t until_ns)

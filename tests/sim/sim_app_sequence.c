@@ -100,8 +100,8 @@ static void on_reserved(struct app *a, const struct app_reply *r)
     }
     a->job_id = r->id;
     a->run->conn = a->conn;
-    a->run->granted_ns = sim_socket_granted_ns(a->socket);
-    a->run->is_from_before_gap = a->run->granted_ns < a->proxy->back_ns;
+    a->run->grant = sim_socket_last_grant(a->socket);
+    a->run->is_from_before_gap = a->run->grant.applied_ns < a->proxy->back_ns;
     if (sim_one_in(s, 60)) {
         a->run->has_closed = true;
         app_close(a);

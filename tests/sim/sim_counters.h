@@ -101,6 +101,7 @@
     X(p23_stats, "statistics of jobs that were compared with their runs")                          \
     X(reserves_ahead, "pipelined reserves that found no job")                                      \
     X(tubes_noted, "changes of tubes that went without a request")                                 \
+    X(grants_late, "grants that a leader sent with less than half of their TTR left")              \
     X(grants_uncounted, "grants that reached no client and did not count")                         \
     X(leases_refused, "requests for the maintenance lease while another tool held it")             \
     X(calls_lost, "calls of an operator that a leader failed when it stepped down")                \

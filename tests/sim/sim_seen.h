@@ -77,8 +77,8 @@ struct seen_job {
     const struct seen_conn *conn;
     uint64_t effect_ns; /* 0: it had none */
     bool has_closed, has_lost_conn;
-    /* The log tells these two, which only explain an exception. */
-    uint64_t granted_ns;
+    /* The log tells these two, which show whether a slow reply is excused. */
+    struct sim_grant grant;
     bool is_from_before_gap;
 };
 

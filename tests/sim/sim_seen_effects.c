@@ -55,7 +55,8 @@ static enum sim_excuse excuse_run(const struct seen_tube *t, const struct seen_j
     if (run->has_closed || run->conn->was_reset) {
         return SIM_EXCUSE_worker_closed;
     }
-    if (!run->is_from_before_gap && run->effect_ns + TTR_MARGIN_NS > run->granted_ns + ttr_ns) {
+    bool needed_confirmation = run->is_from_before_gap || run->grant.is_late;
+    if (!needed_confirmation && run->effect_ns + TTR_MARGIN_NS > run->grant.applied_ns + ttr_ns) {
         return SIM_EXCUSE_slow_reply;
     }
     return SIM_NO_EXCUSE;
@@ -122,6 +123,13 @@ static void check_body(struct sim *s, const struct seen_tube *t, const struct se
 void seen_check_effects(struct sim *s, const struct seen_tube *t)
 {
     for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        /* Such a run is rarely overtaken, so the order of the effects alone would hide it. */
+        if (t->use == SEEN_LEDGER && j->grant.is_late) {
+            sim_fail(s, "P32",
+                     "at %" PRIu64 " ms, a worker got job %" PRIu64
+                     " of %s unconfirmed, after a slow commit had used half of its TTR",
+                     j->at_ns / CB_NS_PER_MS, j->id, t->name);
+        }
         if (t->use == SEEN_LEDGER && j->effect_ns != 0) {
             check_order(s, t, j);
         } else if (t->use == SEEN_VERSIONS && j->how == SEEN_RUN) {

@@ -492,9 +492,9 @@ uint32_t sim_socket_number(const struct sim_socket *k)
     return k->number;
 }
 
-uint64_t sim_socket_granted_ns(const struct sim_socket *k)
+struct sim_grant sim_socket_last_grant(const struct sim_socket *k)
 {
-    return sim_answers_granted_ns(k->sim->answers, k->instance, k->engine_number);
+    return sim_answers_last_grant(k->sim->answers, k->instance, k->engine_number);
 }
 
 void sim_sockets_of_proxy_lost(struct sim_proxy *p)

@@ -33,8 +33,8 @@ void sim_socket_confine(struct sim_socket *k, const char *ns);
 uint64_t sim_socket_withheld_ns(const struct sim_socket *k);
 /* Returns the history's number of the connection. */
 uint32_t sim_socket_number(const struct sim_socket *k);
-/* Returns when the cluster made the last grant for the connection, which must have had one. */
-uint64_t sim_socket_granted_ns(const struct sim_socket *k);
+/* Returns the last grant for the connection, which must have had one. */
+struct sim_grant sim_socket_last_grant(const struct sim_socket *k);
 bool sim_socket_has_room(const struct sim_socket *k);
 void sim_socket_write(struct sim_socket *k, struct cb_span bytes);
 void sim_socket_half_close(struct sim_socket *k);

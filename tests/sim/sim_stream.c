@@ -384,6 +384,7 @@ void sim_stream_down(struct sim_stream *st, const struct wire_to_proxy *m)
         sent.attached.members_index = replica_members_index(st->node->replica); /* as the service */
     }
     sim_reads_answered(st->node, &st->reads, m);
+    sim_answers_sent(st->node, st->reads.session, m);
     struct frame *f = add_frame(st, &st->down, FRAME_MESSAGE);
     wire_to_proxy_encode(&sent, &f->bytes);
     sim_lane_transmit(st, &st->down, f);
