@@ -249,7 +249,7 @@ static void on_tick(void *arg)
 void sim_job_changes_race(struct sim *s, struct cb_span body)
 {
     const struct model *m = sim_oracle_model(s->oracle);
-    struct call *c = sim_one_in(s, 4) ? call_create(s, CB_OP_JOB_DELETE, true) : NULL;
+    struct call *c = sim_one_in(s, 2) ? call_create(s, CB_OP_JOB_DELETE, true) : NULL;
     if (c == NULL) {
         return;
     }

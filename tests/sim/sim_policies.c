@@ -80,6 +80,17 @@ static void encode_long_periods(struct cb_buf *out)
     cb_policy_encode(out, &p);
 }
 
+/* Random policies rarely let a put change a job's revision. */
+static void encode_updates(struct sim *s, struct cb_buf *out)
+{
+    const struct cb_policy p = {
+        .pattern = cb_span_str("*"),
+        .values = {[CB_POLICY_UNIQUE] = {.is_set = true, .n = 1},
+                   [CB_POLICY_ON_DUPLICATE] = {.is_set = true, .n = 1},
+                   [CB_POLICY_RESEND_WINDOW] = {.is_set = true, .n = sim_between(s, 0, 2)}}};
+    cb_policy_encode(out, &p);
+}
+
 static void fill_random(struct sim *s, struct call *c)
 {
     const struct model *m = sim_oracle_model(s->oracle);
@@ -99,6 +110,8 @@ static void fill_random(struct sim *s, struct call *c)
     }
     if (!s->faults_are_over && s->options.keeps_much && m->level >= JSM_LEVEL_RECEIPTS) {
         encode_long_periods(&c->bytes);
+    } else if (!s->faults_are_over && m->level >= JSM_LEVEL_ORDER && sim_one_in(s, 4)) {
+        encode_updates(s, &c->bytes);
     } else if (!s->faults_are_over) {
         lockstep_policies(&s->rng, tubes, TUBES, (uint32_t)m->level, &c->bytes);
     }
