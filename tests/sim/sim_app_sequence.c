@@ -52,6 +52,9 @@ static void send_next(struct app *a)
                               .resends_left = UINT32_MAX,
                               .first_ns = sim_now(a->sim),
                               .then = on_put};
+    if (a->tube->use == SEEN_LEDGER) {
+        sim_fault_slow_grant(a->sim, SECONDS(a->tube->ttr_s));
+    }
     send_again(a);
 }
 

@@ -39,11 +39,9 @@ void sim_disk_set_hung(struct sim *s, unsigned who, uint64_t parts)
     n->db_is_hung = (parts & HANGS_DATABASE) != 0;
 }
 
-void sim_fault_hung_disk(struct sim *s)
+/* `only` NULL: on all nodes. */
+static void hang(struct sim *s, const struct sim_node *only, uint64_t parts, uint64_t ns)
 {
-    uint64_t parts = sim_between(s, HANGS_LOG, HANGS_LOG | HANGS_DATABASE);
-    uint64_t ns = sim_between(s, MILLIS(100), SECONDS(20));
-    const struct sim_node *only = sim_one_in(s, 4) ? NULL : sim_fault_any_node(s);
     for (unsigned id = 1; id <= s->options.nodes; id++) {
         if (only == NULL || only->id == id) {
             sim_trace(s, "n%u: disk hangs (%u) for %u ms", id, (unsigned)parts,
@@ -52,6 +50,21 @@ void sim_fault_hung_disk(struct sim *s)
             sim_disk_set_hung(s, id, parts);
             sim_fault_mend_in(s, ns, sim_disk_set_hung, id, 0);
         }
+    }
+}
+
+void sim_fault_hung_disk(struct sim *s)
+{
+    uint64_t parts = sim_between(s, HANGS_LOG, HANGS_LOG | HANGS_DATABASE);
+    uint64_t ns = sim_between(s, MILLIS(100), SECONDS(20));
+    hang(s, sim_one_in(s, 4) ? NULL : sim_fault_any_node(s), parts, ns);
+}
+
+void sim_fault_slow_grant(struct sim *s, uint64_t ttr_ns)
+{
+    if (sim_is_safety(s) && sim_has(s, SIM_FAULT_HUNG_DISK) && ttr_ns <= SECONDS(6) &&
+        sim_one_in(s, 20)) {
+        hang(s, NULL, HANGS_LOG, sim_between(s, ttr_ns / 2, ttr_ns / 4 * 5));
     }
 }
 

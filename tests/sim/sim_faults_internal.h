@@ -57,6 +57,8 @@ void sim_fault_slow_link(struct sim *s);
 /* `parts` 0: the disk of node `who` works again. */
 void sim_disk_set_hung(struct sim *s, unsigned who, uint64_t parts);
 void sim_fault_hung_disk(struct sim *s);
+/* An ordered job is about to be put. Sometimes delays its commit for most of a short TTR. */
+void sim_fault_slow_grant(struct sim *s, uint64_t ttr_ns);
 void sim_fault_flood(struct sim *s);
 void sim_fault_backup(struct sim *s);
 void sim_fault_compact(struct sim *s);
