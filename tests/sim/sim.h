@@ -368,7 +368,7 @@ void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, stru
 /* ---- sim_job_changes.c ---- */
 
 void sim_job_changes_start(struct sim *s);
-/* A put has reached a node. Sometimes deletes the jobs that it can update, while it is in flight. */
+/* A put has reached a node. Sometimes races it with a delete of the jobs that it can update. */
 void sim_job_changes_race(struct sim *s, struct cb_span body);
 /* For the oracle's on_job_change; `data` is the simulation. */
 void sim_job_changes_applied(void *data,

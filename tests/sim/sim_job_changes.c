@@ -1,6 +1,6 @@
 /* An operator who lists jobs, and later deletes, buries or kicks them through the leader.
  *
- * D14: such a change applies only to the job as it was listed. The leader compares revisions outside
+ * D14: such a change applies only to the job as listed. The leader compares revisions outside
  * the state machine, so the oracle cannot see a mistake there. This file therefore compares each
  * listed job with the model's job at the operation's place in the log. */
 #include <inttypes.h>
