@@ -200,36 +200,6 @@ static uint64_t unstored(void *data)
     return replica_unstored(c->replica);
 }
 
-static void stream_send(void *data, void *owner, const struct wire_to_proxy *message)
-{
-    const struct core *c = data;
-    c->env.stream_send(c->env.data, owner, message);
-}
-
-static bool stream_can_send(void *data, void *owner)
-{
-    const struct core *c = data;
-    return c->env.stream_can_send(c->env.data, owner);
-}
-
-static void stream_end(void *data, void *owner, enum proposer_end why, const char *text)
-{
-    const struct core *c = data;
-    c->env.stream_end(c->env.data, owner, why, text);
-}
-
-static uint64_t stream_silent_ns(void *data, void *owner)
-{
-    const struct core *c = data;
-    return c->env.stream_silent_ns(c->env.data, owner);
-}
-
-static void stream_set_reading(void *data, void *owner, bool on)
-{
-    const struct core *c = data;
-    c->env.stream_set_reading(c->env.data, owner, on);
-}
-
 static enum proposer_body body(void *data, const struct proposer_body_ask *ask, struct cb_span *out)
 {
     return core_bodies_get(data, ask, out);
@@ -326,11 +296,11 @@ void core_log_env(struct core *c, struct proposer_env *out)
         .confirm = confirm,
         .must_wait = must_wait,
         .unstored = unstored,
-        .send = stream_send,
-        .can_send = stream_can_send,
-        .end = stream_end,
-        .set_reading = stream_set_reading,
-        .silent_ns = stream_silent_ns,
+        .send = c->env.stream_send,
+        .can_send = c->env.stream_can_send,
+        .end = c->env.stream_end,
+        .set_reading = c->env.stream_set_reading,
+        .silent_ns = c->env.stream_silent_ns,
         .body = body,
         .set_timer = set_timer,
         .serving = on_serving,
