@@ -1,6 +1,8 @@
-/* The whole state from another member (design D7): fetched in parts, fed to the store on a worker
- * thread, then loaded there, while the loop goes on. One part is asked for while the one before is
- * fed, so that two are in memory. */
+/* The receiving side of a state transfer (design D7, ADR 10).
+ *
+ * Two state machines run side by side. The fetch requests one part at a time from another member.
+ * The install writes each part to the store and then loads the state, both on a worker thread. The
+ * next part is fetched while the last one is written, so at most two are in memory. */
 #include <inttypes.h>
 
 #include "common/base/cb_math.h"
@@ -9,219 +11,420 @@
 #include "node/core/core_internal.h"
 
 #define RETRY_NS (200 * CB_NS_PER_MS)
-#define RETRY_FULL_NS CB_NS_PER_S
-/* So long a copy is asked for again where it was begun: as long as it is kept there. */
+#define RETRY_WRITE_NS CB_NS_PER_S
+/* A lost request is repeated for as long as the source keeps its copy. */
 #define RESUME_NS (CB_STATE_COPY_IDLE_MS * CB_NS_PER_MS)
 /* The same without a leader, if the source still replies to status requests. */
 #define SLOW_SOURCE_NS (10 * CB_NS_PER_S)
 #define STUCK_NS (2 * CB_NS_PER_S)
-/* A member whose host is gone does not answer, and one that may not is waited for in vain while
- * this one is needed: not for long at first. */
-#define FIRST_LATE_NS CB_NS_PER_S
+/* Short at first, because the source may be down while an election needs this member. */
+#define FIRST_TIMEOUT_NS CB_NS_PER_S
 
-struct core_install {
-    struct core *c;
-    struct replica_mark mark;
-    uint64_t at_least; /* the state must be at this index or above */
-    bool is_own;       /* this member's own state goes as far: nothing is fetched */
-    bool is_told;
-    bool keeps_old; /* the old state may have jobs of another history (ADR 28) */
+/* CORE_TIMER_INSTALL runs in the last three states. */
+enum fetch_state {
+    FETCH_IDLE,       /* has no request, part or timer */
+    FETCH_REQUESTING, /* waits for a reply */
+    FETCH_REPLIED,    /* handles a reply or a timeout */
+    FETCH_RECEIVED,   /* holds a part until the worker is free */
+    FETCH_RETRYING,   /* will repeat a request that got no reply */
+    FETCH_CANCELLING, /* waits for a reply that it will discard, and then restarts */
+    FETCH_RESTARTING, /* will request the first part of a new copy */
+};
 
-    /* What is asked for. */
-    uint64_t source;  /* the member */
-    uint64_t copy;    /* as it names it; 0: not known yet */
-    uint64_t part;    /* the next one */
-    bool is_asking;   /* for that one */
-    bool is_anew;     /* when nothing is under way any more: from the beginning */
-    bool is_waiting;  /* for CORE_TIMER_INSTALL */
-    uint64_t came_ns; /* CLOCK_MONOTONIC, the last part */
-    uint32_t silent;  /* questions since then that had no answer */
-    uint32_t turn;    /* the next of the others */
-    bool is_behind;   /* who answered since then has no such state */
-    uint64_t behind_ns;
-    bool waits_for_room;
+#define TO(state) (1U << FETCH_##state)
+static const unsigned fetch_transitions[] = {
+    [FETCH_IDLE] = TO(REQUESTING) | TO(RESTARTING),
+    [FETCH_REQUESTING] = TO(REPLIED) | TO(CANCELLING),
+    [FETCH_REPLIED] = TO(IDLE) | TO(RECEIVED) | TO(RETRYING) | TO(RESTARTING),
+    [FETCH_RECEIVED] = TO(IDLE) | TO(RESTARTING),
+    [FETCH_RETRYING] = TO(IDLE) | TO(RESTARTING),
+    [FETCH_CANCELLING] = TO(RESTARTING),
+    [FETCH_RESTARTING] = TO(IDLE) | TO(RESTARTING), /* a request and a write can both fail */
+};
+#undef TO
 
-    /* What has come. */
-    struct cb_buf next; /* a part that waits until the one before is fed */
-    bool has_next;
-    bool next_is_last;
-    struct cb_buf fed; /* the part that is fed: the worker's while is_feeding */
-    bool is_feeding;
-    bool is_first; /* it is part 0: what was fed before goes */
+enum install_state {
+    INSTALL_IDLE,         /* waits for a part */
+    INSTALL_WRITING,      /* the worker writes a part */
+    INSTALL_DISK_FULL,    /* a compaction may run until the fetch restarts */
+    INSTALL_LOADING,      /* the worker loads the new state */
+    INSTALL_LOADED,       /* waits for the replica to reset its log */
+    INSTALL_OWN_FLUSHING, /* this member's own state is new enough, so nothing is fetched */
+    INSTALL_OWN_FLUSHED,  /* waits for the replica to reset its log */
+};
+
+#define TO(state) (1U << INSTALL_##state)
+static const unsigned install_transitions[] = {
+    [INSTALL_IDLE] = TO(WRITING) | TO(OWN_FLUSHING),
+    [INSTALL_WRITING] = TO(IDLE) | TO(DISK_FULL) | TO(LOADING),
+    [INSTALL_DISK_FULL] = TO(IDLE),
+    [INSTALL_LOADING] = TO(LOADED),
+    [INSTALL_LOADED] = 0,
+    [INSTALL_OWN_FLUSHING] = TO(OWN_FLUSHED),
+    [INSTALL_OWN_FLUSHED] = 0,
+};
+#undef TO
+
+struct part {
+    struct cb_buf bytes;
+    uint64_t number;
     bool is_last;
-    bool is_whole;
+};
 
-    bool is_loading; /* the worker has what follows */
+/* Times are CLOCK_MONOTONIC. */
+struct fetch {
+    enum fetch_state state;
+    uint64_t source; /* a member's id */
+    uint32_t turn;   /* selects the next source among the other members */
+    uint64_t copy;   /* the source's number for it; 0: not known yet */
+    uint64_t next_part;
+    struct part part;     /* in FETCH_RECEIVED */
+    uint64_t received_ns; /* of the latest part */
+    uint32_t timeouts;    /* since then */
+    uint64_t stuck_ns;    /* since when sources are too old and no leader is heard; or JSM_NEVER */
+};
+
+/* The worker thread owns this in INSTALL_WRITING and INSTALL_LOADING. */
+struct worker {
+    struct part part;
     struct jsm *old_machine;
     struct jsm *machine;
     struct store_meta meta;
     enum store_result result;
     struct store_error err;
-    bool is_sound;
+    bool is_complete; /* the store has all records */
+    bool is_valid;    /* the loaded state matches its index and digest */
 };
 
-/* ---- the last step: a machine ---- */
+struct core_install {
+    struct core *c;
+    enum install_state state;
+    struct replica_mark mark;
+    uint64_t at_least; /* the state must be at this index or above */
+    bool keeps_old;    /* the old state may have jobs of another history (ADR 28) */
+    struct fetch fetch;
+    struct worker worker;
+};
 
-static bool load_record(void *data, struct cb_span key, struct cb_span value)
+static void set_fetch_state(struct core_install *in, enum fetch_state next)
 {
-    return jsm_load_record(((struct core_install *)data)->machine, key, value) == JSM_LOAD_OK;
+    CB_ASSERT(fetch_transitions[in->fetch.state] & 1U << next);
+    in->fetch.state = next;
+}
+
+static void set_install_state(struct core_install *in, enum install_state next)
+{
+    CB_ASSERT(install_transitions[in->state] & 1U << next);
+    in->state = next;
+}
+
+static bool is_in_state(const struct core *c, enum install_state state)
+{
+    return c->install != NULL && c->install->state == state;
+}
+
+/* ---- requests ---- */
+
+static void set_timer(const struct core *c, uint64_t delay_ns)
+{
+    c->env.set_timer(c->env.data, CORE_TIMER_INSTALL, core_now(c) + delay_ns);
+}
+
+static void request_part(struct core_install *in)
+{
+    const struct core *c = in->c;
+    const struct fetch *f = &in->fetch;
+    const struct core_state_ask q = {
+        .copy = f->copy, .part = f->next_part, .at_least = f->copy == 0 ? in->at_least : 0};
+    if (c->is_stopped) {
+        return;
+    }
+    uint64_t timeout_ns = cb_min((1 + f->timeouts) * FIRST_TIMEOUT_NS, CORE_STATE_LATE_NS);
+    set_fetch_state(in, FETCH_REQUESTING);
+    c->env.others.ask_state(c->env.others.data, f->source, &q, timeout_ns);
+}
+
+/* Alternates between the leader and the other members. Without a leader it tries only the others:
+ * an election may need this member, and libraft does not vote before it has the state. */
+static uint64_t next_source(struct core_install *in)
+{
+    const struct core *c = in->c;
+    uint64_t leader = replica_leader(c->replica); /* c->view may not have it yet */
+    bool has_leader = leader != 0 && leader != c->config.self && replica_hears_leader(c->replica);
+    if (has_leader && in->fetch.source != leader) {
+        return leader;
+    }
+    if (c->n_others == 0) {
+        return leader; /* this member does not know the others yet; 0: there is no source */
+    }
+    uint64_t next = c->others[in->fetch.turn++ % c->n_others];
+    if (next == in->fetch.source) {
+        next = c->others[in->fetch.turn++ % c->n_others];
+    }
+    return next;
+}
+
+static void start_fetch(struct core_install *in)
+{
+    struct fetch *f = &in->fetch;
+    CB_ASSERT(in->state == INSTALL_IDLE);
+    f->source = next_source(in);
+    f->copy = 0;
+    f->next_part = 0;
+    cb_buf_clear(&f->part.bytes);
+    enum replica_agreement logs = replica_agreement_with(in->c->replica, f->source);
+    const struct core_flushes *s = &in->c->flushes;
+    bool awaits_flush = in->keeps_old && s->durable.index < s->applied.index;
+    if (awaits_flush) {
+        core_flush_want(in->c, s->applied.index);
+    }
+    if (f->source == 0 || logs == REPLICA_DIFFERS || logs == REPLICA_PENDING || awaits_flush) {
+        set_fetch_state(in, FETCH_RESTARTING);
+        set_timer(in->c, RETRY_NS);
+        return;
+    }
+    request_part(in);
+}
+
+static void restart_later(struct core_install *in, const char *why, uint64_t delay_ns)
+{
+    const struct fetch *f = &in->fetch;
+    cb_log(CB_LOG_WARN, "install.anew", "from=%" PRIu64 " parts=%" PRIu64 " why=\"%s\"", f->source,
+           f->next_part, why);
+    set_fetch_state(in, f->state == FETCH_REQUESTING ? FETCH_CANCELLING : FETCH_RESTARTING);
+    set_timer(in->c, delay_ns);
+}
+
+static void try_restart(struct core_install *in)
+{
+    bool is_compacting = in->state == INSTALL_DISK_FULL && core_compaction_is_pending(in->c);
+    if (in->fetch.state == FETCH_CANCELLING || in->state == INSTALL_WRITING || is_compacting) {
+        set_timer(in->c, RETRY_NS);
+        return;
+    }
+    if (in->state == INSTALL_DISK_FULL) {
+        set_install_state(in, INSTALL_IDLE);
+    }
+    set_fetch_state(in, FETCH_IDLE);
+    start_fetch(in);
+}
+
+void core_install_retry(struct core *c)
+{
+    struct core_install *in = c->install;
+    if (in == NULL) {
+        return;
+    }
+    if (in->fetch.state == FETCH_RETRYING) {
+        set_fetch_state(in, FETCH_IDLE);
+        request_part(in);
+    } else if (in->fetch.state == FETCH_CANCELLING || in->fetch.state == FETCH_RESTARTING) {
+        try_restart(in);
+    }
+}
+
+/* ---- loading the state ---- */
+
+static bool load_record(void *machine, struct cb_span key, struct cb_span value)
+{
+    return jsm_load_record(machine, key, value) == JSM_LOAD_OK;
 }
 
 static void load_state(void *arg)
 {
     struct core_install *in = arg;
-    jsm_destroy(in->old_machine);
-    in->old_machine = NULL;
+    struct worker *w = &in->worker;
+    jsm_destroy(w->old_machine);
+    w->old_machine = NULL;
     cb_mem_give_back();
-    in->machine = core_make_machine(in->c);
-    in->result = store_load_incoming(in->c->store, load_record, in, &in->meta, &in->err);
-    in->is_sound = in->result == STORE_OK && jsm_load_done(in->machine) == JSM_LOAD_OK &&
-                   jsm_index(in->machine) == in->meta.index && in->meta.index >= in->at_least &&
-                   jsm_state_digest(in->machine) == in->meta.state_digest;
+    w->machine = core_make_machine(in->c);
+    w->result = store_load_incoming(in->c->store, load_record, w->machine, &w->meta, &w->err);
+    w->is_valid = w->result == STORE_OK && jsm_load_done(w->machine) == JSM_LOAD_OK &&
+                  jsm_index(w->machine) == w->meta.index && w->meta.index >= in->at_least &&
+                  jsm_state_digest(w->machine) == w->meta.state_digest;
 }
 
 static void on_loaded(void *arg)
 {
     struct core_install *in = arg;
     struct core *c = in->c;
-    in->is_loading = false;
-    if (!in->is_sound) {
+    const struct worker *w = &in->worker;
+    set_install_state(in, INSTALL_LOADED);
+    if (!w->is_valid) {
         store_discard_incoming(c->store); /* or the next start would adopt it */
     }
-    core_level_check(c, in->machine);
-    if (!in->is_sound) {
+    core_level_check(c, w->machine);
+    if (!w->is_valid) {
         core_die(c,
                  "the state that member %" PRIu64
                  " sent cannot be used (%s); restart this node to fetch it again",
-                 in->source,
-                 in->result == STORE_OK || in->result == STORE_STOPPED
+                 in->fetch.source,
+                 w->result == STORE_OK || w->result == STORE_STOPPED
                      ? "its records contradict each other"
-                     : in->err.text);
+                     : w->err.text);
     }
-    cb_log(CB_LOG_INFO, "install.loaded", "index=%" PRIu64, in->meta.index);
-    replica_install_done(c->replica, (struct timeline_entry){in->meta.index, in->meta.term,
-                                                             jsm_entry_checksum(in->machine)});
+    cb_log(CB_LOG_INFO, "install.loaded", "index=%" PRIu64, w->meta.index);
+    replica_install_done(c->replica, (struct timeline_entry){w->meta.index, w->meta.term,
+                                                             jsm_entry_checksum(w->machine)});
 }
 
 /* Two states would not fit into memory, so the old one goes first. Its database stays until the new
  * one is verified, and the log still has the changes that were not flushed. If the new state is not
- * sound, the node exits and loads the old one at its next start. */
+ * valid, the node exits and loads the old one at its next start. */
 static void begin_load(struct core_install *in)
 {
     struct core *c = in->c;
-    in->is_loading = true;
-    in->old_machine = c->machine;
-    c->machine = jsm_create_summary(in->old_machine);
+    CB_ASSERT(in->fetch.state == FETCH_IDLE);
+    set_install_state(in, INSTALL_LOADING);
+    in->worker.old_machine = c->machine;
+    c->machine = jsm_create_summary(in->worker.old_machine);
     c->flushes.is_suspended = true;
     proposer_set_machine(c->proposer, c->machine);
     core_bodies_reset(c);
     c->env.work(c->env.data, load_state, on_loaded, in);
 }
 
-/* ---- asking ---- */
+/* ---- writing parts ---- */
 
-static void wait_for(struct core_install *in, uint64_t ns)
+static void write_part(void *arg)
+{
+    struct core_install *in = arg;
+    struct worker *w = &in->worker;
+    struct store *store = in->c->store;
+    w->result = w->part.number == 0 ? store_incoming_begin(store, &w->err) : STORE_OK;
+    /* Once the last part is stored, a restart would swap the states too. */
+    const struct core_env *env = &in->c->env;
+    if (w->result == STORE_OK && w->part.is_last && in->keeps_old && env->keep_database != NULL) {
+        w->result = env->keep_database(env->data, &w->err);
+        if (w->result != STORE_OK) {
+            store_discard_incoming(store);
+        }
+    }
+    if (w->result == STORE_OK) {
+        w->result =
+            store_incoming_feed(store, cb_buf_span(&w->part.bytes), &w->is_complete, &w->err);
+    }
+}
+
+static void write_next(struct core_install *in);
+
+static void on_written(void *arg)
+{
+    struct core_install *in = arg;
+    struct core *c = in->c;
+    const struct worker *w = &in->worker;
+    if (c->is_stopped) {
+        set_install_state(in, INSTALL_IDLE); /* the next start fetches the state again */
+    } else if (w->result == STORE_FULL) {
+        cb_log(CB_LOG_ERROR, "install.waits", "err=\"%s\"", w->err.text);
+        set_install_state(in, INSTALL_DISK_FULL);
+        core_compact_for_room(c);
+        restart_later(in, "the disk is full", RETRY_WRITE_NS);
+    } else if (w->result == STORE_BAD_DUMP || w->result == STORE_NEWER_FORMAT) {
+        /* A newer format may be corruption, or another member may still run this release. */
+        set_install_state(in, INSTALL_IDLE);
+        restart_later(in, w->err.text, RETRY_WRITE_NS);
+    } else if (w->result != STORE_OK) {
+        core_die(c, "the state that member %" PRIu64 " sent cannot be stored: %s", in->fetch.source,
+                 w->err.text);
+    } else if (w->is_complete != w->part.is_last) {
+        set_install_state(in, INSTALL_IDLE);
+        restart_later(in, "the transfer is incomplete", RETRY_WRITE_NS);
+    } else if (w->is_complete) {
+        begin_load(in);
+    } else {
+        set_install_state(in, INSTALL_IDLE);
+        write_next(in);
+    }
+}
+
+/* Passes the received part to the worker if that is free, and requests the following one. */
+static void write_next(struct core_install *in)
+{
+    if (in->fetch.state != FETCH_RECEIVED || in->state == INSTALL_WRITING) {
+        return;
+    }
+    const struct part part = in->fetch.part;
+    cb_buf_init(&in->fetch.part.bytes);
+    cb_buf_fini(&in->worker.part.bytes);
+    in->worker.part = part;
+    set_fetch_state(in, FETCH_IDLE);
+    set_install_state(in, INSTALL_WRITING);
+    in->c->env.work(in->c->env.data, write_part, on_written, in);
+    if (!part.is_last) {
+        request_part(in);
+    }
+}
+
+/* ---- replies ---- */
+
+static bool is_expected(const struct fetch *f, const struct core_state_part *p)
+{
+    return p->part == f->next_part && p->copy != 0 && (f->copy == 0 || p->copy == f->copy);
+}
+
+static void on_part(struct core_install *in, const struct core_state_part *p)
+{
+    struct fetch *f = &in->fetch;
+    if (p->part == 0) {
+        cb_log(CB_LOG_INFO, "install.fetch", "index=%" PRIu64 " from=%" PRIu64, in->at_least,
+               f->source);
+    }
+    f->stuck_ns = JSM_NEVER;
+    f->copy = p->copy;
+    f->received_ns = core_now(in->c);
+    f->timeouts = 0;
+    cb_buf_append(&f->part.bytes, p->bytes.ptr, p->bytes.len);
+    f->part.number = f->next_part++;
+    f->part.is_last = p->is_last;
+    set_fetch_state(in, FETCH_RECEIVED);
+    write_next(in);
+}
+
+/* Starting over after each slow read would never finish a large state. */
+static bool is_source_only_slow(const struct core_install *in, uint64_t now)
+{
+    uint64_t asked_ns = health_row_of(&in->c->health, in->fetch.source)->contact.asked_ns;
+    return asked_ns > in->fetch.received_ns && now - in->fetch.received_ns < SLOW_SOURCE_NS;
+}
+
+/* A leader that has lost the source may need this member for its quorum. */
+static bool is_source_gone(const struct core_install *in, uint64_t now)
+{
+    uint64_t asked_ns = health_row_of(&in->c->health, in->fetch.source)->contact.asked_ns;
+    uint64_t heard_ns = cb_max(in->fetch.received_ns, asked_ns);
+    return in->fetch.source != replica_leader(in->c->replica) && now - heard_ns >= SLOW_SOURCE_NS;
+}
+
+/* Waiting for the same copy saves work. Without a leader, an election may need this member, so
+ * another source is tried sooner. */
+static void on_timeout(struct core_install *in)
 {
     struct core *c = in->c;
-    in->is_waiting = true;
-    c->env.set_timer(c->env.data, CORE_TIMER_INSTALL, cb_clock_monotonic_ns(c->env.clock) + ns);
-}
-
-static void ask(struct core_install *in)
-{
-    const struct core *c = in->c;
-    const struct core_state_ask q = {
-        .copy = in->copy, .part = in->part, .at_least = in->copy == 0 ? in->at_least : 0};
-    if (c->is_stopped) {
-        return;
-    }
-    uint64_t late = (1 + in->silent) * FIRST_LATE_NS;
-    in->is_asking = true;
-    c->env.others.ask_state(c->env.others.data, in->source, &q,
-                            late < CORE_STATE_LATE_NS ? late : CORE_STATE_LATE_NS);
-}
-
-/* The leader, and each second time another member; when it is gone, the others: this member is
- * needed to elect one, which libraft does not let it do before it has the state. */
-static uint64_t next_source(struct core_install *in)
-{
-    const struct core *c = in->c;
-    uint64_t leader = replica_leader(c->replica); /* the view may not tell yet who sent this here */
-    bool is_there = leader != 0 && leader != c->config.self && replica_hears_leader(c->replica);
-    if (is_there && in->source != leader) {
-        return leader;
-    }
-    if (c->n_others == 0) {
-        return leader; /* of a group that this member does not know yet; 0: nobody can be asked */
-    }
-    uint64_t next = c->others[in->turn++ % c->n_others];
-    if (next == in->source) {
-        next = c->others[in->turn++ % c->n_others];
-    }
-    return next;
-}
-
-static void begin_anew(struct core_install *in)
-{
-    in->is_anew = false;
-    in->waits_for_room = false;
-    in->source = next_source(in);
-    in->copy = 0;
-    in->part = 0;
-    in->has_next = false;
-    cb_buf_clear(&in->next);
-    enum replica_agreement logs = replica_agreement_with(in->c->replica, in->source);
-    const struct core_flushes *s = &in->c->flushes;
-    bool awaits_flush = in->keeps_old && s->durable.index < s->applied.index;
-    if (awaits_flush) {
-        core_flush_want(in->c, s->applied.index);
-    }
-    if (in->source == 0 || logs == REPLICA_DIFFERS || logs == REPLICA_PENDING || awaits_flush) {
-        in->is_anew = true;
-        wait_for(in, RETRY_NS);
-        return;
-    }
-    ask(in);
-}
-
-void core_install_retry(struct core *c)
-{
-    struct core_install *in = c->install;
-    if (in == NULL || !in->is_waiting) {
-        return;
-    }
-    in->is_waiting = false;
-    bool makes_room = in->waits_for_room && core_compaction_is_pending(c);
-    if (in->is_asking || (in->is_anew && in->is_feeding) || makes_room) {
-        wait_for(in, RETRY_NS);
-    } else if (in->is_anew) {
-        begin_anew(in);
+    struct fetch *f = &in->fetch;
+    uint64_t now = core_now(c);
+    bool is_kept = f->copy != 0 && now - f->received_ns <= RESUME_NS && !is_source_gone(in, now);
+    f->timeouts++;
+    if (is_kept && (replica_hears_leader(c->replica) || is_source_only_slow(in, now))) {
+        set_fetch_state(in, FETCH_RETRYING);
+        set_timer(c, RETRY_NS);
     } else {
-        ask(in);
+        restart_later(in, "it does not reply", RETRY_NS);
     }
 }
 
-static void fail(struct core_install *in, const char *why, uint64_t ns)
+/* If the leader has died, the remaining member may not know that the snapshot's last entry is
+ * committed. It learns that once it is elected, which needs this member's vote. libraft does not
+ * vote during a state transfer, but it does after a restart. */
+static void exit_if_stuck(struct core_install *in)
 {
-    cb_log(CB_LOG_WARN, "install.anew", "from=%" PRIu64 " parts=%" PRIu64 " why=\"%s\"", in->source,
-           in->part, why);
-    in->is_anew = true;
-    wait_for(in, ns);
-}
-
-/* The leader may have died when a member that is left did not know, or not any more, that the
- * snapshot's last entry is committed. That one leads, and knows, as soon as this one votes for it;
- * libraft does not vote before it has the state, and after a restart it does. */
-static void note_behind(struct core_install *in)
-{
-    uint64_t now = cb_clock_monotonic_ns(in->c->env.clock);
+    uint64_t now = core_now(in->c);
     bool is_gone = replica_leader_silent_ms(in->c->replica) > STUCK_NS / CB_NS_PER_MS;
     if (replica_hears_leader(in->c->replica)) {
-        in->is_behind = false; /* it has the state, or will have it */
-    } else if (!in->is_behind) {
-        in->is_behind = true;
-        in->behind_ns = now;
-    } else if (is_gone && now - in->behind_ns > STUCK_NS) {
+        in->fetch.stuck_ns = JSM_NEVER; /* the leader has the state, or will have it */
+    } else if (in->fetch.stuck_ns == JSM_NEVER) {
+        in->fetch.stuck_ns = now;
+    } else if (is_gone && now - in->fetch.stuck_ns > STUCK_NS) {
         core_die(in->c,
                  "cannot fetch the state at log entry %" PRIu64
                  " or later: the leader is gone, and no reachable member has it. Start this node "
@@ -230,163 +433,41 @@ static void note_behind(struct core_install *in)
     }
 }
 
-/* ---- what comes ---- */
-
-static void feed(void *arg)
+static void on_refusal(struct core_install *in, const struct core_state_part *p)
 {
-    struct core_install *in = arg;
-    struct store *store = in->c->store;
-    in->result = in->is_first ? store_incoming_begin(store, &in->err) : STORE_OK;
-    /* Once the last part is stored, a restart would swap the states too. */
-    const struct core_env *env = &in->c->env;
-    if (in->result == STORE_OK && in->is_last && in->keeps_old && env->keep_database != NULL) {
-        in->result = env->keep_database(env->data, &in->err);
-        if (in->result != STORE_OK) {
-            store_discard_incoming(store);
-        }
-    }
-    if (in->result == STORE_OK) {
-        in->result = store_incoming_feed(store, cb_buf_span(&in->fed), &in->is_whole, &in->err);
-    }
-}
-
-static void feed_next(struct core_install *in);
-
-static void on_fed(void *arg)
-{
-    struct core_install *in = arg;
-    struct core *c = in->c;
-    in->is_feeding = false;
-    if (c->is_stopped) {
-        return; /* the next start fetches anew */
-    }
-    if (in->result == STORE_FULL) {
-        cb_log(CB_LOG_ERROR, "install.waits", "err=\"%s\"", in->err.text);
-        in->waits_for_room = true;
-        core_compact_for_room(c);
-        fail(in, "the disk is full", RETRY_FULL_NS);
-        return;
-    }
-    /* A newer format: damage, or another member still has this program. */
-    if (in->result == STORE_BAD_DUMP || in->result == STORE_NEWER_FORMAT) {
-        fail(in, in->err.text, RETRY_FULL_NS);
-        return;
-    }
-    if (in->result != STORE_OK) {
-        core_die(c, "the state that member %" PRIu64 " sent cannot be stored: %s", in->source,
-                 in->err.text);
-    }
-    if (in->is_whole) {
-        begin_load(in);
-    } else if (in->is_last) {
-        fail(in, "the transfer is incomplete", RETRY_FULL_NS);
-    } else if (!in->is_anew) {
-        feed_next(in);
-    }
-}
-
-/* And asks for the one after it. */
-static void feed_next(struct core_install *in)
-{
-    if (!in->has_next || in->is_feeding) {
-        return;
-    }
-    in->has_next = false;
-    in->is_first = in->part == 1;
-    in->is_last = in->next_is_last;
-    cb_buf_fini(&in->fed);
-    in->fed = cb_buf_take(&in->next);
-    in->is_feeding = true;
-    in->c->env.work(in->c->env.data, feed, on_fed, in);
-    if (!in->is_last) {
-        ask(in);
-    }
-}
-
-static bool is_expected(const struct core_install *in, const struct core_state_part *p)
-{
-    return p->part == in->part && p->copy != 0 && (in->copy == 0 || p->copy == in->copy);
-}
-
-static void take(struct core_install *in, const struct core_state_part *p)
-{
-    if (in->part == 0) {
-        cb_log(CB_LOG_INFO, "install.fetch", "index=%" PRIu64 " from=%" PRIu64, in->at_least,
-               in->source);
-    }
-    in->is_behind = false;
-    in->copy = p->copy;
-    in->part++;
-    in->came_ns = cb_clock_monotonic_ns(in->c->env.clock);
-    in->silent = 0;
-    cb_buf_append(&in->next, p->bytes.ptr, p->bytes.len);
-    in->has_next = true;
-    in->next_is_last = p->is_last;
-    feed_next(in);
-}
-
-/* Starting over after each slow read would never finish a large state. */
-static bool is_source_only_slow(const struct core_install *in, uint64_t now)
-{
-    uint64_t asked_ns = health_row_of(&in->c->health, in->source)->contact.asked_ns;
-    return asked_ns > in->came_ns && now - in->came_ns < SLOW_SOURCE_NS;
-}
-
-/* A leader that has lost the source may need this member for its quorum. */
-static bool is_source_gone(const struct core_install *in, uint64_t now)
-{
-    uint64_t asked_ns = health_row_of(&in->c->health, in->source)->contact.asked_ns;
-    uint64_t heard_ns = cb_max(in->came_ns, asked_ns);
-    return in->source != replica_leader(in->c->replica) && now - heard_ns >= SLOW_SOURCE_NS;
-}
-
-/* The question or its answer was lost. While the cluster has its leader the copy is worth a wait;
- * without, this member is needed, as soon as it can have the state. */
-static void ask_again(struct core_install *in)
-{
-    struct core *c = in->c;
-    uint64_t now = cb_clock_monotonic_ns(c->env.clock);
-    bool is_kept = in->copy != 0 && now - in->came_ns <= RESUME_NS && !is_source_gone(in, now);
-    in->silent++;
-    if (is_kept && (replica_hears_leader(c->replica) || is_source_only_slow(in, now))) {
-        wait_for(in, RETRY_NS);
-    } else {
-        fail(in, "it does not reply", RETRY_NS);
-    }
-}
-
-static void refused(struct core_install *in, const struct core_state_part *p)
-{
-    static const char *const words[] = {
+    static const char *const reasons[] = {
         [CORE_STATE_PART] = "the reply does not match the request",
         [CORE_STATE_BEHIND] = "its own state is too old",
         [CORE_STATE_UNKNOWN] = "it has no such copy",
         [CORE_STATE_FAILED] = "it cannot read its own state",
     };
     if (p->result == CORE_STATE_BEHIND) {
-        note_behind(in);
+        exit_if_stuck(in);
     }
-    fail(in, words[p->result], RETRY_NS);
+    restart_later(in, reasons[p->result], RETRY_NS);
 }
 
 void core_state_came(struct core *c, const struct core_state_part *p)
 {
     struct core_install *in = c->install;
-    CB_ASSERT(in != NULL && in->is_asking);
-    in->is_asking = false;
-    if (in->is_anew || c->is_stopped) {
-        return; /* it is not wanted any more */
+    CB_ASSERT(in != NULL);
+    if (in->fetch.state == FETCH_CANCELLING) {
+        set_fetch_state(in, FETCH_RESTARTING);
+        return;
     }
-    if (p == NULL) {
-        ask_again(in);
-    } else if (p->result == CORE_STATE_PART && is_expected(in, p)) {
-        take(in, p);
+    set_fetch_state(in, FETCH_REPLIED);
+    if (c->is_stopped) {
+        set_fetch_state(in, FETCH_IDLE);
+    } else if (p == NULL) {
+        on_timeout(in);
+    } else if (p->result == CORE_STATE_PART && is_expected(&in->fetch, p)) {
+        on_part(in, p);
     } else {
-        refused(in, p);
+        on_refusal(in, p);
     }
 }
 
-/* ---- from begin to end ---- */
+/* ---- start and end ---- */
 
 static bool has_jobs(const struct jsm *machine)
 {
@@ -404,32 +485,32 @@ void core_install_start(struct core *c, struct replica_mark mark, uint64_t at_le
     in->at_least = at_least;
     bool may_have_forked = replica_may_have_forked(c->replica);
     in->keeps_old = may_have_forked && has_jobs(c->machine);
-    cb_buf_init(&in->next);
-    cb_buf_init(&in->fed);
+    in->fetch.stuck_ns = JSM_NEVER;
+    cb_buf_init(&in->fetch.part.bytes);
+    cb_buf_init(&in->worker.part.bytes);
     c->install = in;
     if (c->flushes.applied.index >= at_least && !may_have_forked) {
-        in->is_own = true;
+        set_install_state(in, INSTALL_OWN_FLUSHING);
         core_install_turn(c);
         return;
     }
-    begin_anew(in);
+    start_fetch(in);
 }
 
-/* A leader applies what the others have on disk before its own log has it; after a crash its state
- * can be ahead of the log, and of the snapshot that its log needs. To take that would be to go
- * back. */
+/* A leader can apply an entry before its own log has it. After a crash its state can therefore be
+ * ahead of the snapshot that its log needs, and a fetched state could be older. */
 void core_install_turn(struct core *c)
 {
     struct core_install *in = c->install;
     const struct core_flushes *s = &c->flushes;
-    if (in == NULL || !in->is_own || in->is_told) {
+    if (!is_in_state(c, INSTALL_OWN_FLUSHING)) {
         return;
     }
     if (s->durable.index < s->applied.index) {
         core_flush_want(c, s->applied.index);
         return;
     }
-    in->is_told = true;
+    set_install_state(in, INSTALL_OWN_FLUSHED);
     cb_log(CB_LOG_INFO, "install.own", "index=%" PRIu64, s->applied.index);
     replica_install_done(c->replica, core_stored_applied(c));
 }
@@ -441,7 +522,7 @@ static void swap(struct core *c, struct core_install *in)
         core_die(c, "%s", err.text); /* the next start goes on with the swap */
     }
     struct jsm *summary = c->machine;
-    c->machine = in->machine;
+    c->machine = in->worker.machine;
     proposer_set_machine(c->proposer, c->machine);
     jsm_destroy(summary);
     core_flush_swapped(c);
@@ -454,8 +535,8 @@ static void swap(struct core *c, struct core_install *in)
 
 static void free_install(struct core_install *in)
 {
-    cb_buf_fini(&in->next);
-    cb_buf_fini(&in->fed);
+    cb_buf_fini(&in->fetch.part.bytes);
+    cb_buf_fini(&in->worker.part.bytes);
     cb_free(in);
 }
 
@@ -463,8 +544,9 @@ void core_install_finish(struct core *c, struct replica_mark mark)
 {
     struct core_install *in = c->install;
     CB_ASSERT(in != NULL && in->mark.index == mark.index);
+    CB_ASSERT(in->state == INSTALL_LOADED || in->state == INSTALL_OWN_FLUSHED);
     c->install = NULL;
-    if (!in->is_own) {
+    if (in->state == INSTALL_LOADED) {
         swap(c, in);
     }
     free_install(in);
@@ -472,24 +554,24 @@ void core_install_finish(struct core *c, struct replica_mark mark)
 
 bool core_machine_is_summary(const struct core *c)
 {
-    return c->install != NULL && (c->install->is_loading || c->install->machine != NULL);
+    return is_in_state(c, INSTALL_LOADING) || is_in_state(c, INSTALL_LOADED);
 }
 
 bool core_install_is_busy(const struct core *c)
 {
-    return c->install != NULL && (c->install->is_feeding || c->install->is_loading);
+    return is_in_state(c, INSTALL_WRITING) || is_in_state(c, INSTALL_LOADING);
 }
 
 bool core_install_waits_for_room(const struct core *c)
 {
-    return c->install != NULL && c->install->waits_for_room;
+    return is_in_state(c, INSTALL_DISK_FULL);
 }
 
 void core_install_drop_all(struct core *c)
 {
     if (c->install != NULL) {
-        jsm_destroy(c->install->old_machine);
-        jsm_destroy(c->install->machine);
+        jsm_destroy(c->install->worker.old_machine);
+        jsm_destroy(c->install->worker.machine);
         free_install(c->install);
     }
 }

@@ -516,6 +516,26 @@ static void what_is_not_right_is_fetched_anew(void **state)
     assert_int_equal(jsm_index(core_machine(f->core)), t->leader.index);
 }
 
+static void never_end(struct rig_answer *a)
+{
+    a->part.is_last = false;
+}
+
+static void no_state_is_loaded_while_a_request_is_open(void **state)
+{
+    struct core_pair *t = *state;
+    core_pair_fill(t);
+    core_pair_start(t);
+    for (size_t n = 0; n < (size_t)JOBS * JOB_SIZE; n += CB_STATE_PART_SIZE) {
+        deliver_changed(t, never_end);
+        core_rig_work(&t->follower);
+    }
+    assert_false(core_machine_is_summary(t->follower.core));
+    core_rig_came(&t->follower, NULL);
+    core_rig_advance(&t->follower, 2 * CB_NS_PER_S);
+    assert_true(t->follower.asks_state && t->follower.asked.copy == 0);
+}
+
 static void raise_format(struct rig_answer *a)
 {
     a->bytes.base[a->bytes.start + 9] ^= 32;
@@ -665,6 +685,7 @@ int main(void)
         T(a_leader_that_speaks_now_and_then_is_not_gone),
         T(who_finds_the_state_nowhere_starts_anew),
         T(what_is_not_right_is_fetched_anew),
+        T(no_state_is_loaded_while_a_request_is_open),
         T(a_state_of_a_newer_format_is_asked_of_another),
         T(nothing_is_asked_after_a_stop),
         T(a_swap_without_room_ends_the_process),
