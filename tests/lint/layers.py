@@ -141,10 +141,17 @@ THIRD_PARTY = [
 PURE = ["node/jsm", "node/entry", "node/proposer", "node/budget", "node/timeline", "proxy/protocol", "proxy/engine"]
 PURE_SYSTEM = {"stddef.h", "stdint.h", "stdbool.h", "string.h", "inttypes.h", "limits.h"}
 
-# The engine's layers, lowest first. Only the top one may name the engine or a client, so no call leads upward.
-ENGINE_LAYERS = ["leader", "session", "delivery", "client"]
-ENGINE_FILE = re.compile(r"proxy/engine/(\w+)/(\w+)\.[ch]")
-ENGINE_TOP = re.compile(r"\bstruct engine(?:_client)?\b")
+# Modules with layers in folders, lowest first. A layer sees only the header that has a lower layer's name. It names
+# no struct that belongs to a higher layer, or to the module's own files (TOP), so no call leads upward.
+TOP = ""
+LAYERS = {
+    "proxy/engine": {"leader": [], "session": [], "delivery": [], "client": ["engine", "engine_client"]},
+    "node/proposer": {"pipeline": [], "settings": ["settings"], "sessions": ["sessions", "prop_session"],
+                      "reads": ["reads", "reader"], "streams": ["streams", "proposer_stream"], "term": ["term"],
+                      TOP: ["proposer"]},
+}
+# The files beside the proposer's layers that are below all of them.
+PROPOSER_BASE = re.compile(r"node/proposer/(prop_\w+\.[ch]|proposer\.h)")
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]', re.M)
 # The members of libraft's struct raft are used in one file, which checks their layout at startup.
@@ -154,8 +161,8 @@ LIBRARY = re.compile(r"cb_library\(\s*(\w+)(.*?)\)", re.S)
 
 
 def folder_of(path):
-    """The state machine and the engine each count as one folder here; their insides have their own checks."""
-    for module in ("node/jsm", "proxy/engine"):
+    """The state machine and each module with layers count as one folder here; their insides have their own checks."""
+    for module in ("node/jsm", *LAYERS):
         if path.startswith(module + "/"):
             return module
     return path.rsplit("/", 1)[0] if "/" in path else ""
@@ -181,8 +188,8 @@ def check_include(where, folder, own, header):
         other = folder_of(header)
         if other == "node/jsm" != folder and header.count("/") > 2:
             return [f'{where}: "{header}" is internal to the state machine']
-        if other == "proxy/engine" != folder and header.count("/") > 2:
-            return [f'{where}: "{header}" is internal to the engine']
+        if other in LAYERS and other != folder and (header.count("/") > 2 or header.endswith("_internal.h")):
+            return [f'{where}: "{header}" is internal to the {other.partition("/")[2]}']
         if other not in MAY_SEE:
             return [f'{where}: "{header}" is in no folder of src/; includes are rooted there']
         if not allowed_folder(folder, other):
@@ -192,18 +199,23 @@ def check_include(where, folder, own, header):
     return []
 
 
-def check_engine_layer(name, text):
-    own = ENGINE_FILE.search(name)
-    if not own:
-        return []
-    if own[1] not in ENGINE_LAYERS:
-        return [f"{name}: the folder is no layer of the engine"]
-    below = ENGINE_LAYERS[:ENGINE_LAYERS.index(own[1])]
-    found = [f"{name}: {own[1]} may not see {layer}/{header}.h" for layer, header in ENGINE_FILE.findall(text)
-             if layer != own[1] and not (layer in below and header == layer)]
-    if own[1] != ENGINE_LAYERS[-1] and ENGINE_TOP.search(text):
-        found.append(f"{name}: {own[1]} may not know the engine or a client; report an event instead")
-    return found
+def check_layer(name, module, text):
+    order = list(LAYERS[module])
+    own = name[len(f"src/{module}/"):].rpartition("/")[0]
+    if own not in order:
+        return [] if own == TOP else [f"{name}: the folder is no layer of {module}"]
+    headers = [h for _, h in INCLUDE.findall(text) if folder_of(h) == module and not PROPOSER_BASE.fullmatch(h)]
+    if PROPOSER_BASE.search(name):
+        return [f"{name}: is below all layers, and may not see {header}" for header in headers]
+    below, above = order[:order.index(own)], order[order.index(own) + 1:]
+    found = []
+    for header in headers:
+        inner = header[len(module) + 1:]
+        layer, _, file = inner.rpartition("/")
+        if layer in order and layer != own and not (layer in below and file == f"{layer}.h"):
+            found.append(f"{name}: {own or module} may not see {inner}")
+    return found + [f"{name}: {own} may not know struct {struct}; report an event instead"
+                    for layer in above for struct in LAYERS[module][layer] if re.search(rf"\bstruct {struct}\b", text)]
 
 
 def check_sources(root):
@@ -220,7 +232,8 @@ def check_sources(root):
         for match in INCLUDE.finditer(text):
             line = text.count("\n", 0, match.start()) + 1
             found += check_include(f"{name}:{line}", folder, match[1] == '"', match[2])
-        found += check_engine_layer(name, text)
+        if folder in LAYERS:
+            found += check_layer(name, folder, text)
         if name != RAFT_PRIVATE and RAFT_MEMBER.search(text):
             found.append(f"{name}: only {RAFT_PRIVATE} may use the members of struct raft")
     return found
@@ -267,7 +280,19 @@ BAD = [
     ("a lower layer's fields", {"src/proxy/engine/client/a.c": '#include "proxy/engine/session/session_internal.h"\n'},
      "client may not see session/session_internal.h"),
     ("the session knows a client", {"src/proxy/engine/session/a.c": "void f(struct engine_client *c);\n"},
-     "session may not know the engine or a client"),
+     "session may not know struct engine_client"),
+    ("upward in the proposer", {"src/node/proposer/reads/a.c": '#include "node/proposer/streams/streams.h"\n'},
+     "reads may not see streams/streams.h"),
+    ("a layer's fields at the top", {"src/node/proposer/a.c": '#include "node/proposer/reads/reads_internal.h"\n'},
+     "may not see reads/reads_internal.h"),
+    ("the top's fields in a layer", {"src/node/proposer/term/a.c": '#include "node/proposer/proposer_internal.h"\n'},
+     "term may not see proposer_internal.h"),
+    ("a layer in the context", {"src/node/proposer/prop_a.h": '#include "node/proposer/term/term.h"\n'},
+     "is below all layers"),
+    ("a session knows a stream", {"src/node/proposer/sessions/a.c": "void f(struct proposer_stream *st);\n"},
+     "sessions may not know struct proposer_stream"),
+    ("inside the proposer", {"src/node/a.c": '#include "node/proposer/proposer_internal.h"\n'},
+     "internal to the proposer"),
     ("inside the engine", {"src/proxy/a.c": '#include "proxy/engine/session/session.h"\n'}, "internal to the engine"),
     ("node sees proxy", {"src/node/a.c": '#include "proxy/engine/px.h"\n'}, "may not see proxy/engine"),
     ("a clock in the machine", {"src/node/jsm/a.c": "#include <time.h>\n"}, "may not include <time.h>"),

@@ -3,7 +3,8 @@
 #include <inttypes.h>
 
 #include "common/base/cb_mem.h"
-#include "node/proposer/prop_internal.h"
+#include "node/proposer/proposer_internal.h"
+#include "node/proposer/streams/streams_internal.h"
 #include "sim/sim_faults_internal.h"
 #include "sim/sim_reach.h"
 

@@ -1,5 +1,5 @@
-/* The leader's desk: takes what streams of proxies deliver, orders it into log entries, and sends
- * back what the machine made of them (design D2 to D5).
+/* Orders the proxies' requests into log entries, and sends back their results (design D2 to D5).
+ * docs/internals/architecture.md shows its layers; term/term.h is the top one.
  *
  * Everything that it reads or touches is handed in: the log, streams, clocks, one timer. So a
  * simulation runs exactly this code.

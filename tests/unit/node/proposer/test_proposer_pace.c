@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/proposer/prop_pace.h"
+#include "node/proposer/pipeline/pipeline_pace.h"
 #include "unit/node/proposer/desk.h"
 
 #define FAR_NS (40 * CB_NS_PER_MS)
@@ -113,18 +113,18 @@ static void a_nearly_full_cluster_has_little_in_flight(void **state)
 static void queueing_is_not_taken_for_distance(void **state)
 {
     (void)state;
-    struct prop_pace pace = {.latency_ns = NEAR_NS};
+    struct pipeline_pace pace = {.latency_ns = NEAR_NS};
     for (int i = 0; i < 1000; i++) {
-        prop_pace_committed(&pace, FAR_NS, 100, 3);
-        prop_pace_committed(&pace, FAR_NS, CB_MIB, 0);
+        pipeline_pace_committed(&pace, FAR_NS, 100, 3);
+        pipeline_pace_committed(&pace, FAR_NS, CB_MIB, 0);
     }
     assert_int_equal(pace.latency_ns, NEAR_NS);
     for (int i = 0; i < 1000; i++) {
-        prop_pace_committed(&pace, i % 100 == 0 ? NEAR_NS : FAR_NS, 100, 0);
+        pipeline_pace_committed(&pace, i % 100 == 0 ? NEAR_NS : FAR_NS, 100, 0);
     }
     assert_int_equal(pace.latency_ns, NEAR_NS);
     for (int i = 0; i < 1000; i++) {
-        prop_pace_committed(&pace, FAR_NS, 100, 1);
+        pipeline_pace_committed(&pace, FAR_NS, 100, 1);
     }
     assert_int_equal(pace.latency_ns, FAR_NS);
 }
@@ -132,16 +132,16 @@ static void queueing_is_not_taken_for_distance(void **state)
 static void a_busy_leader_wants_fewer_messages(void **state)
 {
     (void)state;
-    struct prop_pace pace = {.latency_ns = NEAR_NS};
+    struct pipeline_pace pace = {.latency_ns = NEAR_NS};
     for (int i = 0; i < 20; i++) {
-        prop_pace_heard(&pace, 20);
-        prop_pace_heard(&pace, 0);
+        pipeline_pace_heard(&pace, 20);
+        pipeline_pace_heard(&pace, 0);
     }
-    assert_int_equal(prop_pace_messages(&pace), 1);
+    assert_int_equal(pipeline_pace_messages(&pace), 1);
     for (int i = 0; i < 20; i++) {
-        prop_pace_heard(&pace, 1);
+        pipeline_pace_heard(&pace, 1);
     }
-    assert_int_equal(prop_pace_messages(&pace), 2);
+    assert_int_equal(pipeline_pace_messages(&pace), 2);
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-#include "node/proposer/prop_pace.h"
+#include "node/proposer/pipeline/pipeline_pace.h"
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
@@ -26,7 +26,10 @@
 
 /* The estimate is a minimum, because time spent waiting for other entries or for a CPU must not
  * raise it: more entries in flight would then raise it further. */
-void prop_pace_committed(struct prop_pace *pace, uint64_t took_ns, uint64_t bytes, uint32_t ahead)
+void pipeline_pace_committed(struct pipeline_pace *pace,
+                             uint64_t took_ns,
+                             uint64_t bytes,
+                             uint32_t ahead)
 {
     if (pace->latency_ns == 0 || took_ns < pace->latency_ns) {
         pace->latency_ns = took_ns;
@@ -41,7 +44,7 @@ void prop_pace_committed(struct prop_pace *pace, uint64_t took_ns, uint64_t byte
     }
 }
 
-void prop_pace_heard(struct prop_pace *pace, uint32_t senders)
+void pipeline_pace_heard(struct pipeline_pace *pace, uint32_t senders)
 {
     if (senders > 0) {
         pace->senders = (pace->senders * (SMOOTHING - 1) + senders * SENDER) / SMOOTHING;
@@ -49,42 +52,42 @@ void prop_pace_heard(struct prop_pace *pace, uint32_t senders)
     }
 }
 
-static uint32_t window_of(const struct prop_pace *pace)
+static uint32_t window_of(const struct pipeline_pace *pace)
 {
     return (uint32_t)cb_clamp(pace->latency_ns / LATENCY_PER_ENTRY_NS, CB_ENTRIES_IN_FLIGHT_PARTIAL,
                               CB_ENTRIES_IN_FLIGHT_MAX);
 }
 
 /* Entries that commit together are applied in one turn, so their steps are limited too. */
-static bool has_capacity(const struct prop_pace *pace, const struct prop_in_flight *f)
+static bool has_capacity(const struct pipeline_pace *pace, const struct pipeline_load *f)
 {
     return f->count < window_of(pace) && f->steps < CB_DUE_PER_ENTRY_MAX &&
            f->bytes < cb_clamp(pace->headroom / GROWTH_PER_BYTE, BYTES_MIN, BYTES_MAX);
 }
 
-uint64_t prop_pace_next_ns(const struct prop_pace *pace,
-                           const struct prop_in_flight *f,
-                           bool is_full,
-                           uint64_t now_ns)
+uint64_t pipeline_pace_next_ns(const struct pipeline_pace *pace,
+                               const struct pipeline_load *f,
+                               bool is_full,
+                               uint64_t now_ns)
 {
     if (f->count < (is_full ? CB_ENTRIES_IN_FLIGHT_FULL : CB_ENTRIES_IN_FLIGHT_PARTIAL)) {
         return 0;
     }
     if (!has_capacity(pace, f) || now_ns > f->oldest_ns + LATE_FACTOR * pace->latency_ns) {
-        return PROP_PACE_NEVER;
+        return JSM_NEVER;
     }
     if (is_full) {
         return 0;
     }
     /* A network carries many entries at once, but a slow disk may write them one by one. */
     if (f->unstored >= CB_ENTRIES_IN_FLIGHT_PARTIAL) {
-        return PROP_PACE_NEVER;
+        return JSM_NEVER;
     }
     uint64_t interval_ns = cb_max(pace->latency_ns / PARTIAL_PER_LATENCY, INTERVAL_MIN_NS);
     return f->newest_ns + (pace->is_busy ? 2 : 1) * interval_ns;
 }
 
-uint32_t prop_pace_messages(const struct prop_pace *pace)
+uint32_t pipeline_pace_messages(const struct pipeline_pace *pace)
 {
     /* Most of a leader's time goes to messages, whatever their size. */
     return pace->is_busy ? (uint32_t)cb_max(window_of(pace) / PARTIAL_PER_LATENCY, 1)

@@ -6,16 +6,16 @@
  *
  * Owns:     nothing.
  * Threads:  one. */
-#ifndef CB_NODE_PROPOSER_PROP_PACE_H
-#define CB_NODE_PROPOSER_PROP_PACE_H
+#ifndef CB_NODE_PROPOSER_PIPELINE_PIPELINE_PACE_H
+#define CB_NODE_PROPOSER_PIPELINE_PIPELINE_PACE_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define PROP_PACE_NEVER UINT64_MAX
+#include "node/jsm/jsm.h"
 
 /* A zeroed struct is the state at the start of a term. */
-struct prop_pace {
+struct pipeline_pace {
     uint64_t latency_ns; /* of a commit that waits for no other entry; 0: unknown */
     uint64_t fastest_ns; /* of the last `n_samples` such commits */
     uint32_t n_samples;
@@ -25,7 +25,7 @@ struct prop_pace {
 };
 
 /* The entries that are proposed and not yet applied. */
-struct prop_in_flight {
+struct pipeline_load {
     uint32_t count;
     uint64_t unstored; /* not yet on the leader's disk */
     uint64_t bytes, steps;
@@ -33,17 +33,20 @@ struct prop_in_flight {
 };
 
 /* Records the commit of an entry that was proposed behind `ahead` others. */
-void prop_pace_committed(struct prop_pace *pace, uint64_t took_ns, uint64_t bytes, uint32_t ahead);
+void pipeline_pace_committed(struct pipeline_pace *pace,
+                             uint64_t took_ns,
+                             uint64_t bytes,
+                             uint32_t ahead);
 /* Records how many proxies have sent messages since the previous turn of the event loop. */
-void prop_pace_heard(struct prop_pace *pace, uint32_t senders);
+void pipeline_pace_heard(struct pipeline_pace *pace, uint32_t senders);
 
 /* Returns the earliest time for the next entry, which is 0 if time does not matter. Returns
- * PROP_PACE_NEVER if a write or a commit must finish first. */
-uint64_t prop_pace_next_ns(const struct prop_pace *pace,
-                           const struct prop_in_flight *f,
-                           bool is_full,
-                           uint64_t now_ns);
+ * JSM_NEVER if a write or a commit must finish first. */
+uint64_t pipeline_pace_next_ns(const struct pipeline_pace *pace,
+                               const struct pipeline_load *f,
+                               bool is_full,
+                               uint64_t now_ns);
 /* Returns how many unconfirmed messages a proxy may have before it batches its requests. */
-uint32_t prop_pace_messages(const struct prop_pace *pace);
+uint32_t pipeline_pace_messages(const struct pipeline_pace *pace);
 
 #endif

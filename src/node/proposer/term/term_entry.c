@@ -1,0 +1,143 @@
+/* Decides when the next entry is needed, and what goes into it (design D4). An idle leader
+ * proposes nothing, and a busy one proposes one entry in a turn unless that is full. */
+#include "node/proposer/term/term_internal.h"
+
+/* Limits the jobs that one entry expires. */
+#define OVERDUE_MAX 1024
+
+/* ---- work that the cluster clock causes ---- */
+
+/* One entry of chores is in flight at a time, so that no job is named twice. */
+static uint64_t chore_due_ns(const struct term *t)
+{
+    return pipeline_is_applied(t->pipeline, t->chore_batch) ? jsm_next_chore_ns(t->ctx->machine)
+                                                            : JSM_NEVER;
+}
+
+/* Returns when a timer or a chore needs an entry, or JSM_NEVER. */
+static uint64_t timed_work_ns(const struct term *t, uint64_t now_ns)
+{
+    uint64_t timer = jsm_next_due_ns(t->ctx->machine);
+    uint64_t due =
+        cb_min(pipeline_reaches(t->pipeline, timer) ? JSM_NEVER : timer, chore_due_ns(t));
+    if (due == JSM_NEVER) {
+        return JSM_NEVER;
+    }
+    return now_ns + cb_excess(due + PROPOSER_GRACE_NS, prop_clock_now(&t->ctx->clock, now_ns));
+}
+
+/* Returns the stamp for an entry. It stays just before a due timer until the grace time is over. */
+static uint64_t stamp_of(const struct term *t, uint64_t now_ns)
+{
+    if (!term_is_serving(t)) {
+        return jsm_stamp_ns(t->ctx->machine); /* entries before RESUME may still set the clock */
+    }
+    uint64_t now = prop_clock_now(&t->ctx->clock, now_ns);
+    uint64_t due = jsm_next_due_ns(t->ctx->machine);
+    return due <= now && now - due < PROPOSER_GRACE_NS ? due - 1 : now;
+}
+
+static void add_chores(struct term *t, struct draft *d, uint64_t stamp_ns)
+{
+    if (chore_due_ns(t) > stamp_ns ||
+        entry_builder_count(&d->builder) + OVERDUE_MAX >= CB_ENTRY_COMMANDS_MAX) {
+        return;
+    }
+    uint64_t ids[OVERDUE_MAX];
+    uint32_t n = jsm_read_overdue(t->ctx->machine, stamp_ns, ids, OVERDUE_MAX);
+    for (uint32_t i = 0; i < n; i++) {
+        entry_builder_add(&d->builder,
+                          &(struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB, .number = ids[i]});
+    }
+    t->chore_batch = d->batch;
+    settings_may_free(t->settings, d);
+}
+
+/* ---- the next entry ---- */
+
+bool term_needs_entry(const struct term *t, uint64_t now_ns)
+{
+    if (!term_is_serving(t)) {
+        return t->state == TERM_RESUMING && pipeline_bytes(t->pipeline) == 0;
+    }
+    return pipeline_pending(t->pipeline) != NULL ||
+           (t->state == TERM_SERVING && sessions_have_queued(t->sessions, 1)) ||
+           t->restarts_clock || settings_need_entry(t->settings) ||
+           sessions_need_entry(t->sessions) || reads_need_entry(t->reads) ||
+           streams_need_entry(t->streams) || pipeline_counts_due_ns(t->pipeline) <= now_ns ||
+           timed_work_ns(t, now_ns) <= now_ns;
+}
+
+/* Adds all items of an entry, in their order. Returns false if some had to be left for the next. */
+static bool fill_entry(struct term *t, struct draft *d, uint64_t stamp_ns)
+{
+    if (t->state == TERM_RESUMING) {
+        entry_builder_add(&d->builder, &(struct jsm_item){.kind = JSM_ITEM_RESUME});
+        return true;
+    }
+    CB_ASSERT(term_is_serving(t));
+    if (t->restarts_clock) {
+        entry_builder_add(&d->builder, &(struct jsm_item){.kind = JSM_ITEM_CLOCK});
+        t->restarts_clock = false;
+    }
+    settings_add_changes(t->settings, d);
+    sessions_add_acks(t->sessions, d);
+    pipeline_add_counts(t->pipeline, d);
+    /* A request must not overtake a note: its connection's tubes may be newer. Nor must the end of
+     * a session, which would put the last put of a cleanly closed connection in doubt. */
+    if (!sessions_add_notes(t->sessions, d)) {
+        return false;
+    }
+    sessions_add_ends(t->sessions, d);
+    streams_add_open(t->streams, d);
+    add_chores(t, d, stamp_ns);
+    return t->state == TERM_AWAITING_PROXIES || sessions_add_requests(t->sessions, d);
+}
+
+static const struct draft *build(struct term *t, uint64_t stamp_ns)
+{
+    struct draft *d = pipeline_begin(t->pipeline);
+    d->is_full = !fill_entry(t, d, stamp_ns);
+    streams_unpause(t->streams);
+    return d;
+}
+
+static uint64_t allowed_ns(const struct term *t, uint64_t now_ns)
+{
+    bool is_full = sessions_have_queued(t->sessions, CB_ENTRY_SIZE_SOFT);
+    return pipeline_allowed_ns(t->pipeline, is_full, now_ns);
+}
+
+void term_propose(struct term *t, uint64_t now_ns)
+{
+    if (pipeline_retry_ns(t->pipeline) > now_ns) {
+        return;
+    }
+    sessions_check_leases(t->sessions, now_ns);
+    while (allowed_ns(t, now_ns) <= now_ns && term_needs_entry(t, now_ns)) {
+        uint64_t stamp_ns = stamp_of(t, now_ns);
+        const struct draft *d = pipeline_pending(t->pipeline);
+        d = d != NULL ? d : build(t, stamp_ns);
+        if (!pipeline_propose(t->pipeline, stamp_ns, now_ns) || !d->is_full) {
+            return;
+        }
+    }
+}
+
+uint64_t term_next_entry_ns(const struct term *t)
+{
+    if (pipeline_retry_ns(t->pipeline) != 0) {
+        return pipeline_retry_ns(t->pipeline);
+    }
+    if (!term_is_serving(t)) {
+        return t->state == TERM_AWAITING_CLOCK ? t->deadline_ns : JSM_NEVER;
+    }
+    uint64_t now_ns = prop_now_ns(t->ctx);
+    uint64_t allowed = allowed_ns(t, now_ns);
+    if (allowed == JSM_NEVER || (allowed != 0 && term_needs_entry(t, now_ns))) {
+        return allowed; /* a write or a commit that ends the wait causes a turn */
+    }
+    uint64_t next = cb_min(sessions_next_check_ns(t->sessions), timed_work_ns(t, now_ns));
+    next = cb_min(next, pipeline_counts_due_ns(t->pipeline));
+    return t->state == TERM_AWAITING_PROXIES ? cb_min(next, t->deadline_ns) : next;
+}
