@@ -25,7 +25,6 @@ struct prop_context {
     struct prop_levels levels;
     struct proposer_counters counters;
     struct histogram commit_times;
-    uint32_t names_max; /* the longest list of tubes so far */
 };
 
 static inline uint64_t prop_now_ns(const struct prop_context *ctx)

@@ -15,7 +15,6 @@ reads_create(struct prop_context *ctx, struct pipeline *pipeline, struct session
     struct reads *all = cb_malloc(sizeof(*all));
     *all = (struct reads){.ctx = ctx, .pipeline = pipeline, .sessions = sessions};
     all->confirmed = ctx->round; /* a late reply to an earlier term's round proves nothing */
-    all->names = cb_calloc(ctx->names_max + 1, sizeof(*all->names));
     cb_list_init(&all->readers);
     return all;
 }

@@ -54,7 +54,7 @@ struct reads {
     uint64_t fallback_batch; /* the entry that replaces a round that could not begin */
 
     struct cb_span *names; /* of the lists in the message that is being built */
-    uint32_t n_names;
+    uint32_t n_names, names_max;
 };
 
 /* ---- reads_answer.c ---- */

@@ -69,7 +69,7 @@ bool reads_list_fits(const struct reader *rd, const struct read *r)
 {
     const struct reads *all = rd->all;
     return all->n_names == 0 ||
-           (!needs_parts(rd, r) && all->n_names + length_of(rd, r) <= all->ctx->names_max);
+           (!needs_parts(rd, r) && all->n_names + length_of(rd, r) <= all->names_max);
 }
 
 bool reads_list_is_abandoned(const struct reader *rd, const struct read *r)
@@ -90,9 +90,9 @@ void reads_list_continue(struct reader *rd, uint64_t number)
 /* Returns an array for `n` names of an answer. */
 static struct cb_span *take_names(struct reads *all, uint32_t n)
 {
-    if (all->n_names + n > all->ctx->names_max) {
+    if (all->n_names + n > all->names_max) {
         CB_ASSERT(all->n_names == 0); /* earlier answers of the message point into the array */
-        all->ctx->names_max = n;
+        all->names_max = n;
         all->names = cb_realloc(all->names, n * sizeof(*all->names));
     }
     struct cb_span *names = all->names + all->n_names;
