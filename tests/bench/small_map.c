@@ -1,14 +1,15 @@
-/* For LD_PRELOAD: limits LMDB's map, because Valgrind lacks the address space for it. */
-#include <dlfcn.h>
-#include <stddef.h>
+/* For LD_PRELOAD: limits LMDB's map, because Valgrind lacks the address space for it. The node
+ * tries a smaller map after ENOMEM, but Valgrind returns EINVAL. */
+#include <errno.h>
+#include <sys/mman.h>
 
 #define MAP_MAX ((size_t)4 << 30)
 
-int mdb_env_set_mapsize(void *env, size_t size);
-
-int mdb_env_set_mapsize(void *env, size_t size)
+void *mmap(void *address, size_t len, int protection, int flags, int fd, off_t offset)
 {
-    int (*real)(void *, size_t);
-    *(void **)&real = dlsym(RTLD_NEXT, "mdb_env_set_mapsize");
-    return real(env, size < MAP_MAX ? size : MAP_MAX);
+    if (len > MAP_MAX) {
+        errno = ENOMEM;
+        return MAP_FAILED;
+    }
+    return mmap64(address, len, protection, flags, fd, offset);
 }
