@@ -1,5 +1,6 @@
 /* Lists of tubes. One that may be larger than a message is sent in parts (Read.takes_parts in
  * proto/queue.proto). It is copied first, because all parts must show the same moment. */
+#include "common/base/cb_bytes.h"
 #include "node/jsm/jsm_namespace.h"
 #include "node/proposer/reads/reads_internal.h"
 
@@ -125,14 +126,12 @@ static void copy_names(const struct reader *rd, struct list_copy *l)
     for (uint32_t i = 0; i < n; i++) {
         size += 1 + name_of(rd, l->read, i).len;
     }
-    uint8_t *to = cb_buf_reserve(&l->names, size); /* at once: it may be megabytes */
+    (void)cb_buf_reserve(&l->names, size); /* at once: it may be megabytes */
     for (uint32_t i = 0; i < n; i++) {
         struct cb_span name = name_of(rd, l->read, i);
-        *to = (uint8_t)name.len;
-        memcpy(to + 1, name.ptr, name.len);
-        to += 1 + name.len;
+        cb_put_u8(&l->names, (uint8_t)name.len);
+        cb_buf_append(&l->names, name.ptr, name.len);
     }
-    cb_buf_commit(&l->names, size);
     l->size = size + (uint64_t)n * 2;
 }
 
