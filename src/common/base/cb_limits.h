@@ -113,7 +113,7 @@
  * With one, disks and processors take turns at being idle; a third gains nothing. */
 #define CB_ENTRIES_IN_FLIGHT_PARTIAL 2
 #define CB_ENTRIES_IN_FLIGHT_FULL 4 /* the same for a full entry */
-#define CB_ENTRIES_IN_FLIGHT_MAX 48 /* of either kind, over a long round trip (prop_pace.h) */
+#define CB_ENTRIES_IN_FLIGHT_MAX 48 /* of any kind, over a long round trip (pipeline_pace.h) */
 
 /* --- streams between proxy and node --- */
 #define CB_STREAM_MESSAGE_SOFT (64 * CB_KIB)
