@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Leadership moves to a member that more proxies can use, and a broken proxy does not move it around."""
 
+import re
 import time
 
 from cbtest import lab, testing
@@ -31,7 +32,7 @@ class Site:
         self.elections_before = self.elections()
 
     def elections(self):
-        return sum(len(self.c.lines(name, "role=leader")) for name in self.c.names)
+        return len({term for name in self.c.names for term in re.findall(r"role=leader term=(\d+)", self.c.log(name))})
 
     def moves(self):
         return self.elections() - self.elections_before
