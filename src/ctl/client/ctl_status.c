@@ -284,11 +284,15 @@ static void ask_all(struct ctl_status *s,
 
 /* From here a frozen member looks like a slow one, but the leader can distinguish them. Waiting for
  * it would use up the --timeout of the command that is meant to replace it. */
+bool ctl_status_is_awaited(const struct ctl_status *s, const struct ctl_member *m)
+{
+    return s->led_term == 0 || (s->is_judged && ctl_status_is_healthy(m));
+}
+
 static bool expects_reply(const struct ctl_status *s, const struct request *requests)
 {
     for (unsigned i = 0; i < s->n; i++) {
-        if (requests[i].is_pending &&
-            (s->led_term == 0 || (s->is_judged && ctl_status_is_healthy(&s->members[i])))) {
+        if (requests[i].is_pending && ctl_status_is_awaited(s, &s->members[i])) {
             return true;
         }
     }

@@ -103,6 +103,8 @@ void ctl_status_ask_closely(struct ctl_status *s,
 void ctl_status_conclude(struct ctl_status *s);
 /* Returns the leader's verdict. Meaningful only if there is a leader. */
 bool ctl_status_is_healthy(const struct ctl_member *m);
+/* Returns true if the member's reply gets the whole of an explicit --timeout. */
+bool ctl_status_is_awaited(const struct ctl_status *s, const struct ctl_member *m);
 /* Returns why a command must not rely on the member, or NULL. The leader's verdict can be seconds
  * old, so the member must also reply to this host and follow that leader. */
 const char *ctl_status_doubt(const struct ctl_status *s, const struct ctl_member *m);

@@ -168,7 +168,7 @@ static void print_troubles(const struct ctl_status *s, FILE *out)
 static void print_timeouts(const struct ctl_status *s, FILE *out)
 {
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
-        if (!m->alive && m->has_timed_out) {
+        if (!m->alive && m->has_timed_out && ctl_status_is_awaited(s, m)) {
             fprintf(out,
                     "\nThe request to %s timed out. If that node is only slow, use a longer "
                     "--timeout.\n",
