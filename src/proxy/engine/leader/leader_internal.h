@@ -108,6 +108,8 @@ void leader_watch_take(struct leader *l, uint32_t node, const struct wire_leader
 void leader_watch_tick(struct leader *l);
 
 /* leader_reach.c */
+/* Call it just before a stream is accepted, since the last tick can be seconds ago. */
+void leader_track_outage(struct leader *l);
 void leader_reach_tick(struct leader *l);
 uint64_t leader_reach_wake_ns(const struct leader *l);
 

@@ -8,7 +8,7 @@
 /* A session has stalled once its streams have kept failing for this time, under one leader. */
 #define STALLED_NS (3 * CB_NS_PER_S)
 /* A stream of this age carries data, because the session abandons a silent one sooner. */
-#define STEADY_NS (5 * CB_NS_PER_S)
+#define STEADY_NS (6 * CB_NS_PER_S)
 /* An attach is small, and can succeed where a job cannot. A message that is sent this much later
  * follows the resent jobs, so its confirmation proves more. */
 #define RESENT_NS (900 * CB_NS_PER_MS)
@@ -17,7 +17,7 @@
 
 /* ---- whether the session has stalled ---- */
 
-static void track_outage(struct leader *l)
+void leader_track_outage(struct leader *l)
 {
     struct leader_outage *o = &l->outage;
     uint64_t now_ns = l->env->now_ns;
@@ -107,7 +107,7 @@ static uint64_t due_ns(const struct leader *l)
 
 void leader_reach_tick(struct leader *l)
 {
-    track_outage(l);
+    leader_track_outage(l);
     if (l->env->now_ns >= due_ns(l)) {
         l->reported_ns = l->env->now_ns;
         send_reports(l);

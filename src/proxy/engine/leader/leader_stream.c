@@ -78,6 +78,7 @@ bool leader_refuse(struct leader *l, const struct wire_attached *a)
 void leader_accept(struct leader *l, const struct wire_attached *a)
 {
     CB_ASSERT(l->stream == LEADER_OPENED);
+    leader_track_outage(l);
     l->stream = LEADER_ACCEPTED;
     l->led_term = l->attached_term = a->term;
     l->cluster = a->cluster != 0 ? a->cluster : l->cluster;

@@ -3,6 +3,7 @@
 
 static struct rig r;
 static bool drops_padding;
+static uint64_t attach_ms;
 
 static void watch_replies(uint32_t node)
 {
@@ -20,6 +21,7 @@ static int set_up(void **state)
 {
     (void)state;
     drops_padding = false;
+    attach_ms = 0;
     rig_start(&r);
     for (uint32_t node = 0; node < RIG_NODES; node++) {
         watch_replies(node);
@@ -63,7 +65,7 @@ static void move_bytes(void)
     engine_stream_progress(r.engine, 0, r.now_ns);
 }
 
-/* The connection to the leader fails, and a new one attaches at once. */
+/* The connection to the leader fails, and a new one attaches. */
 static void reconnect(void)
 {
     rig_unwatched(&r, 0);
@@ -71,6 +73,7 @@ static void reconnect(void)
     rig_closed(&r, "not the leader", "n1:1");
     rig_sleep(&r, 400);
     watch_replies(0);
+    r.now_ns += attach_ms * CB_NS_PER_MS;
     rig_attached(&r, 9, 0, 0);
     rig_deliver(&r, 1, 0);
 }
@@ -104,6 +107,20 @@ static void a_stalled_proxy_tells_the_followers_until_it_is_served(void **state)
     unsigned before = reports();
     run(10, confirm);
     assert_int_equal(reports(), before);
+}
+
+/* The first message after an attach can be confirmed before a large result is sent. */
+static void a_slow_attach_does_not_end_a_stall(void **state)
+{
+    (void)state;
+    attach_ms = 1200;
+    for (unsigned i = 0; i < 5; i++) {
+        reconnect();
+        rig_writable(&r);
+        rig_flush(&r);
+        run(1, confirm);
+    }
+    assert_true(r.reach[1].last.stalled_on == 1 && wire_reach_has(&r.reach[1].last, 2));
 }
 
 static void a_proxy_that_loses_large_packets_can_use_nobody(void **state)
@@ -141,6 +158,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_served_proxy_tells_only_the_leader_what_it_lacks),
         TEST(a_stalled_proxy_tells_the_followers_until_it_is_served),
+        TEST(a_slow_attach_does_not_end_a_stall),
         TEST(a_proxy_that_loses_large_packets_can_use_nobody),
         TEST(a_leader_that_is_connected_but_slow_is_not_reported),
         TEST(a_slow_link_that_moves_is_not_reported),
