@@ -266,6 +266,31 @@ static void a_full_disk_is_compacted_before_the_next_try(void **state)
     assert_int_equal(f->replica.installs, 1);
 }
 
+static enum store_result
+feed_deleted(struct store *s, struct cb_span bytes, bool *is_whole, struct store_error *err)
+{
+    (void)bytes;
+    *is_whole = false;
+    store_discard_incoming(s);
+    return store_fail(err, STORE_IO, "no such directory");
+}
+
+static void a_member_with_deleted_files_keeps_its_old_state(void **state)
+{
+    struct core_pair *t = *state;
+    struct core_rig *f = &t->follower;
+    const struct store_ops sound = f->store_ops;
+    core_pair_fill(t);
+    f->store_ops.incoming_feed = feed_deleted;
+    core_check_files(f->core, true);
+    core_pair_start(t);
+    find_no_room(t);
+    assert_int_equal(f->replica.installs, 0);
+    f->store_ops = sound;
+    core_pair_carry(t);
+    assert_int_equal(f->replica.installs, 1);
+}
+
 static void a_lost_answer_is_asked_for_again(void **state)
 {
     struct core_pair *t = *state;
@@ -674,6 +699,7 @@ int main(void)
         T(a_full_disk_is_tried_again_after_a_second),
         T(a_full_disk_is_compacted_before_the_next_try),
         T(a_lost_answer_is_asked_for_again),
+        T(a_member_with_deleted_files_keeps_its_old_state),
         T(who_is_silent_for_a_minute_is_left),
         T(a_copy_that_is_gone_is_begun_anew),
         T(another_member_is_asked_in_turn),
