@@ -50,16 +50,13 @@ assumed_gain(const struct handover *h, const struct health_table *t, const struc
     struct health_row reachable = *row;
     reachable.contact.missed = 0;
     return row->contact.asked_ns > h->following_ns && keeps_up(t, row) &&
-           health_verdict(t, &reachable).is_healthy;
+           health_verdict(t, &reachable).can_lead;
 }
 
-/* In a full cluster no member is healthy, but workers must reach the leader to drain it. */
+/* The member need not be healthy: workers must reach a full cluster to drain it. */
 static uint32_t reported_gain(const struct health_table *t, const struct health_row *row)
 {
-    const struct health_verdict v = health_verdict(t, row);
-    bool is_fit =
-        health_verdict(t, health_row_of(t, t->self)).is_healthy ? v.is_healthy : v.can_lead;
-    return is_fit ? row->report.proxies_gained : 0;
+    return health_verdict(t, row).can_lead ? row->report.proxies_gained : 0;
 }
 
 /* Returns how many more proxies the member would serve than this leader does. */
@@ -275,10 +272,13 @@ static void track_gain(struct handover *h, const struct health_table *t)
     h->gain.count = count;
 }
 
+/* This member's own transfer does not count. Something else has undone it, such as the successor's
+ * crash, and the stranded proxies would close their clients during the wait. */
 static bool has_moved_lately(const struct health_table *t)
 {
     for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        if (row->shunned_until_ns > t->now_ns + HEALTH_SHUNNED_NS - PROXIES_INTERVAL_NS) {
+        if (row->progress.id != t->self &&
+            row->shunned_until_ns > t->now_ns + HEALTH_SHUNNED_NS - PROXIES_INTERVAL_NS) {
             return true;
         }
     }

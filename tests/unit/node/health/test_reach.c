@@ -121,13 +121,13 @@ static void a_tie_keeps_the_leader_unless_its_proxy_is_local(void **state)
     assert_int_equal(lead(8), 2);
 }
 
-static void an_unhealthy_member_succeeds_only_an_unhealthy_leader(void **state)
+static void any_member_that_can_lead_is_better_than_an_outage(void **state)
 {
     (void)state;
     reports[2].proxies_gained = 1;
-    t.rows[1].space.wanted = 1;
+    reports[2].has_deleted_files = reports[2].is_certificate_expired = true;
     assert_int_equal(lead(30), 0);
-    t.rows[0].space.wanted = 1;
+    reports[2].is_certificate_expired = false;
     assert_int_equal(lead(30), 2);
 }
 
@@ -155,6 +155,14 @@ static void leadership_moves_once_a_minute(void **state)
     reports[3].proxies_gained = 1;
     assert_int_equal(lead(59), 0);
     assert_int_equal(lead(1), 3);
+}
+
+static void a_faulty_member_that_wins_an_election_hands_over_again(void **state)
+{
+    (void)state;
+    reports[1].shunned_ms = HEALTH_SHUNNED_NS / CB_NS_PER_MS;
+    reports[3].proxies_gained = 1;
+    assert_int_equal(lead(6), 3);
 }
 
 static void leadership_does_not_return_for_ten_minutes(void **state)
@@ -209,9 +217,10 @@ int main(void)
         TEST(the_number_of_reports_is_limited),
         TEST(the_member_that_serves_most_succeeds),
         TEST(a_tie_keeps_the_leader_unless_its_proxy_is_local),
-        TEST(an_unhealthy_member_succeeds_only_an_unhealthy_leader),
+        TEST(any_member_that_can_lead_is_better_than_an_outage),
         TEST(a_leader_that_gets_through_its_proxies_stays),
         TEST(leadership_moves_once_a_minute),
+        TEST(a_faulty_member_that_wins_an_election_hands_over_again),
         TEST(leadership_does_not_return_for_ten_minutes),
         TEST(a_stopping_leader_prefers_a_member_that_proxies_can_use),
         TEST(a_failed_transfer_is_repeated),
