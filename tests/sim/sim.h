@@ -616,6 +616,7 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
 uint64_t sim_answers_withheld(const struct sim_answers *a, uint64_t job);
 /* A proxy has logged that the early delete of this job may have failed. */
 void sim_answers_delete_in_doubt(struct sim_answers *a, uint64_t job);
+void sim_answers_forced(struct sim_answers *a, uint64_t job);
 void sim_answers_check(struct sim *s);
 
 /* ---- sim_reads.c ---- */

@@ -59,6 +59,7 @@ struct sim_answers {
     size_t n_looks, cap_looks;
     struct cb_map grants;           /* by conn_key */
     struct cb_map deletes_in_doubt; /* by job */
+    struct cb_map forced;           /* jobs that an operator has taken from a worker */
 };
 
 static void *room(void *array, size_t n, size_t *cap, size_t size)
@@ -501,6 +502,13 @@ void sim_answers_delete_in_doubt(struct sim_answers *a, uint64_t job)
     }
 }
 
+void sim_answers_forced(struct sim_answers *a, uint64_t job)
+{
+    if (cb_map_get(&a->forced, job) == NULL) {
+        cb_map_put(&a->forced, job, a);
+    }
+}
+
 /* An operator can only repeat a lost delete if the proxy logs it, which a dead one cannot do. */
 static void check_reported(struct sim *s, uint64_t instance, uint64_t job)
 {
@@ -544,7 +552,8 @@ static void take_early_delete(struct sim *s,
         }
     }
     if (e == NULL ? !has_lost_session(s, b->instance)
-                  : e->outcome != JSM_DELETED && e->at_ns < r->invoke_ns + CB_NS_PER_S) {
+                  : e->outcome != JSM_DELETED && e->at_ns < r->invoke_ns + CB_NS_PER_S &&
+                        cb_map_get(&s->answers->forced, r->id) == NULL) {
         sim_fail(s, "P4", "the early delete of job %" PRIu64 " by connection %u had no effect",
                  r->id, r->conn);
     }

@@ -75,7 +75,10 @@ static void check_done(struct sim *s, const struct change *c, const struct model
     s->counters.operator_deletes += q->op == CB_OP_JOB_DELETE;
     s->counters.operator_buries += q->op == CB_OP_JOB_BURY;
     s->counters.operator_kicks += q->op == CB_OP_JOB_KICK;
-    s->counters.operator_forced += before->state == CB_STATE_RESERVED;
+    if (before->state == CB_STATE_RESERVED) {
+        s->counters.operator_forced++;
+        sim_answers_forced(s->answers, q->id);
+    }
     s->counters.revisions_matched += c->revision != 0;
 }
 
