@@ -322,7 +322,8 @@ static void on_written(void *arg)
         restart_later(in, "the disk is full", RETRY_WRITE_NS);
     } else if (w->result == STORE_BAD_DUMP || w->result == STORE_NEWER_FORMAT ||
                (w->result != STORE_OK && c->has_deleted_files)) {
-        /* A newer format may be corruption, or another member may still run this release. With deleted files, an exit would discard this member's copy. */
+        /* A newer format may be corruption, or another member may still run this release.
+         * With deleted files, an exit would discard this member's copy. */
         set_install_state(in, INSTALL_IDLE);
         restart_later(in, w->err.text, RETRY_WRITE_NS);
     } else if (w->result != STORE_OK) {
