@@ -75,6 +75,7 @@ def one_full_disk(options):
         c.delete(c.reserve(0)[0])
         rig.wait_caught_up(other)
         led = rig.leader()
+        until("the leader counts on both followers again", 20, lambda: rig.http_status(led)["survives"] == 1)
         rig.disks[led].fill()
         work(c, 1)
         outgrow_the_log(c)  # this much fits into the pages and log files that the first jobs left
