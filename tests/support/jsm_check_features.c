@@ -116,7 +116,7 @@ static void check_origin(struct check *c, const void *value)
 static void check_failures(struct check *c)
 {
     const struct jsm_failure_index *index = c->m->failure_index;
-    uint64_t n_in[CB_CONDITION_END] = {0}, n_dead_letters = 0;
+    uint64_t n_in[CB_CONDITION_END] = {0}, n_dead_letters = 0, n_elsewhere = 0;
     FOREACH_TUBE(t, c->m)
     {
         uint64_t n_ready = 0, n_delayed = 0;
@@ -132,9 +132,17 @@ static void check_failures(struct check *c)
             n_ready += view.condition != CB_CONDITION_NONE && view.state == CB_STATE_READY;
             n_delayed += view.condition != CB_CONDITION_NONE && view.state == CB_STATE_DELAYED;
             n_dead_letters += jsm_failure_origin(j).len > 0;
+            n_elsewhere += view.condition == CB_CONDITION_FAILED && jsm_failure_origin(j).len > 0 &&
+                           !cb_span_eq(jsm_failure_origin(j), jsm_tube_name(t));
         }
         CHECK(c, n_ready == t->n_dead_letters && n_delayed == t->n_retrying);
     }
+    CB_LIST_FOREACH(it, &index->all_origins)
+    {
+        const struct jsm_letters *n = &CB_CONTAINER(it, struct jsm_origin, link)->letters;
+        n_elsewhere -= (uint64_t)n->in_same + n->in_none + n->in_other;
+    }
+    CHECK(c, n_elsewhere == 0);
     for (unsigned i = 1; i < CB_CONDITION_END; i++) {
         const struct cb_map *set = &index->in_condition[i - 1];
         for (uint64_t id = 0; (id = jsm_idset_seek(set, id + 1, false)) != 0;) {

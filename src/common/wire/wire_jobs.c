@@ -68,6 +68,7 @@ static const struct wire_field tube_query_fields[] = {
     [2] = WIRE_FIELD(wire_tube_query, tube),
     [3] = WIRE_FIELD(wire_tube_query, from),
     [4] = WIRE_FIELD(wire_tube_query, with_recent),
+    [5] = WIRE_FIELD(wire_tube_query, with_origins),
 };
 static const struct wire_table tube_query =
     WIRE_TABLE(tube_query, tube_query_fields, check_tube_query);
@@ -121,6 +122,7 @@ static const struct wire_field job_query_fields[] = {
     [10] = WIRE_FIELD(wire_job_query, condition),
     [11] = WIRE_SPAN(job_query_message, group, CB_GROUP_NAME_MAX),
     [12] = WIRE_FIELD(wire_job_query, id),
+    [13] = WIRE_FIELD(wire_job_query, age_below_ms),
 };
 static const struct wire_table job_query = WIRE_TABLE(job_query, job_query_fields, check_job_query);
 

@@ -37,7 +37,7 @@ enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
 #define WIRE_TUBE_NUMBERS(X) \
     X(2, ready) X(3, reserved) X(4, delayed) X(5, buried) X(6, urgent) X(7, puts) X(8, deletes) \
     X(9, watching) X(10, waiting) X(11, pause_left_ms) X(12, oldest_ready_ms) \
-    X(14, dead_letters) X(15, retrying) X(18, bytes)
+    X(14, dead_letters) X(15, retrying) X(18, bytes) X(19, failed_elsewhere) X(20, failed_outside)
 #define WIRE_ACTIVITY_NUMBERS(X) \
     X(1, window_ms) X(2, runs) X(3, failures) X(4, wait_p50_us) X(5, wait_p95_us) \
     X(6, wait_p99_us) X(7, run_p50_us) X(8, run_p95_us) X(9, run_p99_us)
@@ -88,7 +88,7 @@ struct wire_tube_query {
     uint64_t cluster;
     char tube[CB_TUBE_NAME_MAX + 1];
     uint64_t from;
-    bool with_recent;
+    bool with_recent, with_origins;
 };
 
 struct wire_tube_page {
@@ -109,7 +109,7 @@ struct wire_job_query {
     uint32_t condition; /* enum cb_condition; NONE: any */
     uint32_t order;     /* enum wire_order */
     uint32_t limit, body_bytes;
-    uint64_t min_age_ms, priority_below;
+    uint64_t min_age_ms, age_below_ms, priority_below;
     uint8_t group[CB_GROUP_NAME_MAX];
     size_t group_len; /* 0: any */
     uint64_t id;      /* 0: any */

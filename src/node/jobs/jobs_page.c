@@ -9,6 +9,7 @@
 #include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_group.h"
 #include "node/jsm/jsm_namespace.h"
+#include "node/jsm/jsm_origin.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_workers.h"
 
@@ -94,6 +95,16 @@ static struct wire_tube_activity activity_of(const struct jsm_activity_view *a)
     };
 }
 
+/* Counts the dead letters that the tube's list of failed jobs shows to this caller. */
+static void count_letters(struct wire_tube_row *row, const struct jsm *m, struct cb_span ns)
+{
+    uint8_t text[CB_TUBE_NAME_MAX];
+    const struct jsm_letters n =
+        jsm_read_letters(m, ns.len > 0 ? cb_namespace_join(ns, row->name, text) : row->name);
+    row->failed_elsewhere = (uint64_t)n.in_same + n.in_none + (ns.len > 0 ? 0 : n.in_other);
+    row->failed_outside = ns.len > 0 ? n.in_none : 0;
+}
+
 static void add_tube(struct wire_tube_page *page,
                      const struct proposer_reading *r,
                      struct cb_span ns,
@@ -135,7 +146,10 @@ static void add_tube(struct wire_tube_page *page,
     };
 }
 
-_Static_assert(JSM_ACTIVITY_ENDED_MAX < WIRE_PAGE_ROWS_MAX, "a page also has existing tubes");
+/* Limits the rows for tubes of which only dead letters are left. */
+#define ORIGINS_MAX 1024
+_Static_assert(JSM_ACTIVITY_ENDED_MAX + ORIGINS_MAX < WIRE_PAGE_ROWS_MAX,
+               "a page also has existing tubes");
 
 struct recent_tubes {
     struct wire_tube_page *page;
@@ -151,6 +165,31 @@ static void add_recent_tube(void *data, struct cb_span name, const struct jsm_ac
         *wire_tube_page_add(recent->page) = (struct wire_tube_row){
             .name = cb_namespace_strip(recent->ns, name), .activity = activity_of(a)};
     }
+}
+
+struct origins {
+    struct wire_tube_page *page;
+    const struct jsm *machine;
+    struct cb_span ns;
+    uint32_t n_recent, steps;
+};
+
+static bool add_origin(void *data, struct cb_span name)
+{
+    struct origins *o = data;
+    struct jsm_tube_view t;
+    struct wire_tube_row row = {.name = cb_namespace_strip(o->ns, name)};
+    if (row.name.len > 0 && !jsm_read_tube(o->machine, name, &t)) {
+        count_letters(&row, o->machine, o->ns);
+    }
+    bool is_new = row.failed_elsewhere > 0;
+    for (uint32_t i = 0; is_new && i < o->n_recent; i++) {
+        is_new = !cb_span_eq(o->page->tubes[i].name, row.name);
+    }
+    if (is_new) {
+        *wire_tube_page_add(o->page) = row;
+    }
+    return o->page->n_tubes < o->n_recent + ORIGINS_MAX && ++o->steps < JOBS_PAGE_STEPS;
 }
 
 void jobs_page_of_tubes(const struct proposer_reading *r,
@@ -172,6 +211,10 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
                 top_groups(r, t.place, JSM_GROUPS_BLOCKED_LONGEST, page.blocked_groups);
         }
     } else {
+        if (q->with_origins && q->from == 0) {
+            jsm_list_origins(r->machine, add_origin,
+                             &(struct origins){&page, r->machine, ns, page.n_tubes, 0});
+        }
         /* When a tube ends, the last one takes its place. Going backwards, none is missed. */
         uint32_t count = jsm_read_tube_count(r->machine);
         uint32_t place = q->from == 0 || q->from > count ? count : (uint32_t)q->from;
@@ -180,6 +223,9 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
             add_tube(&page, r, ns, --place);
         }
         page.next = place;
+    }
+    for (uint32_t i = 0; i < page.n_tubes; i++) {
+        count_letters(&page.tubes[i], r->machine, ns);
     }
     wire_tube_page_encode(&page, out);
     wire_tube_page_fini(&page);
@@ -400,6 +446,7 @@ static bool add_job(void *data, const struct jsm_job_view *job)
         job = &letter;
     }
     if (!cb_namespace_contains(p->ns, job->tube) || age_ms(f->reading, job) < q->min_age_ms ||
+        (q->age_below_ms != 0 && age_ms(f->reading, job) >= q->age_below_ms) ||
         (q->priority_below != 0 && job->pri >= q->priority_below) ||
         (checks_state_itself(p, q) && job->state != q->state)) {
         return true;

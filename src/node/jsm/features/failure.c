@@ -1,5 +1,6 @@
 #include "node/jsm/features/failure.h"
 
+#include "common/base/cb_namespace.h"
 #include "node/jsm/features/failure_origin.h"
 #include "node/jsm/index/idset.h"
 #include "node/jsm/seam/seam.h"
@@ -24,6 +25,20 @@ void jsm_failures_fini(struct jsm *m)
     cb_account_free(&m->memory.jobs, m->failure_index, sizeof(*m->failure_index));
 }
 
+static void count_letter(const struct jsm_job *j, int by)
+{
+    struct jsm_origin *o = jsm_extras_of(j)->origin_tube;
+    if (o == NULL || j->indexed_condition != CB_CONDITION_FAILED ||
+        cb_span_eq(jsm_failure_origin(j), jsm_tube_name(j->tube))) {
+        return;
+    }
+    struct cb_span ns = cb_namespace_of(jsm_tube_name(j->tube));
+    uint32_t *n = cb_span_eq(ns, cb_namespace_of(jsm_failure_origin(j))) ? &o->letters.in_same
+                  : ns.len == 0                                          ? &o->letters.in_none
+                                                                         : &o->letters.in_other;
+    *n += (uint32_t)by;
+}
+
 /* ---- stored fields ---- */
 
 void jsm_failure_record(struct jsm_job *j, uint32_t cause)
@@ -42,8 +57,10 @@ void jsm_failure_set_origin(struct jsm_job *j, struct cb_span name)
         return;
     }
     jsm_on_origin_changing(j);
+    count_letter(j, -1);
     jsm_origin_remove(j->tube->machine, x->origin_tube, j->id);
     x->origin_tube = jsm_origin_add(j->tube->machine, name, j->id);
+    count_letter(j, 1);
     jsm_on_origin_changed(j);
 }
 
@@ -97,6 +114,7 @@ static void count(const struct jsm_job *j, int by)
     jsm_idset_toggle(&t->machine->failure_index->in_condition[j->indexed_condition - 1], j->id);
     t->n_dead_letters += j->stored_state == CB_STATE_READY ? (uint32_t)by : 0;
     t->n_retrying += j->stored_state == CB_STATE_DELAYED ? (uint32_t)by : 0;
+    count_letter(j, by);
 }
 
 void jsm_failure_index(struct jsm_job *j)

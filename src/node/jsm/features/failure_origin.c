@@ -65,7 +65,7 @@ struct jsm_origin *jsm_origin_add(struct jsm *m, struct cb_span name, uint64_t i
     if (o == NULL) {
         uint64_t key = key_of(name);
         o = cb_account_calloc(&m->memory.jobs, sizeof(*o) + name.len);
-        o->len = name.len;
+        o->len = (uint32_t)name.len;
         memcpy(o->name, name.ptr, name.len);
         cb_list_push_back(&m->failure_index->all_origins, &o->link);
         if (cb_map_get(&m->failure_index->origins, key) == NULL) {
@@ -120,4 +120,23 @@ jsm_origin_seek(const struct jsm *m, const struct jsm_origin *o, uint64_t from, 
         nearest = (n->id < from) == backward ? n->id : nearest;
     }
     return nearest;
+}
+
+struct jsm_letters jsm_read_letters(const struct jsm *m, struct cb_span tube)
+{
+    const struct jsm_origin *o = jsm_origin_find(m, tube);
+    return o != NULL ? o->letters : (struct jsm_letters){0};
+}
+
+void jsm_list_origins(const struct jsm *m,
+                      bool (*visit)(void *data, struct cb_span tube),
+                      void *data)
+{
+    CB_LIST_FOREACH(it, &m->failure_index->all_origins)
+    {
+        const struct jsm_origin *o = CB_CONTAINER(it, struct jsm_origin, link);
+        if (!visit(data, cb_span(o->name, o->len))) {
+            return;
+        }
+    }
 }

@@ -8,6 +8,7 @@
 #ifndef CB_NODE_JSM_FEATURES_FAILURE_ORIGIN_H
 #define CB_NODE_JSM_FEATURES_FAILURE_ORIGIN_H
 
+#include "node/jsm/jsm_origin.h"
 #include "node/jsm/queue/machine.h"
 
 /* Limits the ids in all trees, to 8 MiB. */
@@ -24,7 +25,8 @@ struct jsm_origin {
     uint64_t n_unindexed;     /* jobs that came at the limit */
     struct cb_list link;      /* in jsm_failure_index.all_origins */
     struct jsm_amount amount; /* of its jobs; namespace_share.c counts them */
-    size_t len;
+    struct jsm_letters letters;
+    uint32_t len;
     uint8_t name[];
 };
 

@@ -117,6 +117,30 @@ static uint32_t letters_of_shop(struct jsm_script *s, struct wire_job_query q)
     return n;
 }
 
+/* Checks that the tube has one row, and that a namespace gets no row of a dead-letter tube. */
+static void expect_letters(
+    struct jsm_script *s, const char *ns, const char *tube, uint64_t elsewhere, uint64_t outside)
+{
+    const struct proposer_reading now = {.machine = jsm_script_machine(s)};
+    const struct wire_tube_query query = {.with_recent = true, .with_origins = true};
+    struct wire_tube_page page = {0};
+    struct cb_buf bytes = CB_BUF_NULL;
+    unsigned rows = 0;
+    jobs_page_of_tubes(&now, cb_span_str(ns), &query, &bytes);
+    assert_int_equal(memmem(bytes.base, cb_buf_len(&bytes), "dead", 4) != NULL, ns[0] == '\0');
+    assert_int_equal(wire_tube_page_decode(&page, cb_buf_span(&bytes)), WIRE_OK);
+    for (uint32_t i = 0; i < page.n_tubes; i++) {
+        if (cb_span_eq(page.tubes[i].name, cb_span_str(tube))) {
+            assert_int_equal(page.tubes[i].failed_elsewhere, elsewhere);
+            assert_int_equal(page.tubes[i].failed_outside, outside);
+            rows++;
+        }
+    }
+    assert_int_equal(rows, 1);
+    wire_tube_page_fini(&page);
+    cb_buf_fini(&bytes);
+}
+
 static void a_team_sees_its_dead_letters_in_their_origin(void **state)
 {
     (void)state;
@@ -145,6 +169,15 @@ static void a_team_sees_its_dead_letters_in_their_origin(void **state)
         queries[i].state = CB_STATE_BURIED;
         assert_int_equal(letters_of_shop(s, queries[i]), 0);
     }
+    /* The origin exists, has only recent runs, and has only dead letters. */
+    const char *const steps[] = {"+1", "c3> use default; tube shop/a -", "+700"};
+    for (size_t i = 0; i < 3; i++) {
+        jsm_script_run(s, steps[i]);
+        expect_letters(s, "shop", "a", 2, 2);
+        expect_letters(s, "", "shop/a", 3, 0);
+    }
+    jsm_script_run(s, "c3> reserve-job 1; c3> delete 4");
+    expect_letters(s, "", "shop/a", 1, 0);
     jsm_script_destroy(s);
 }
 
