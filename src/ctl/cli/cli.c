@@ -233,6 +233,7 @@ static enum cli_exit parse_and_run(
     }
     warn_of_unused_flags(cli);
     cli->operands = argv + first;
+    cli->needs = c->needs;
     cb_log_set_level(CB_LOG_ERROR); /* commands report failed connections themselves */
     enum cli_exit status = c->run(cli);
     return cli->is_misused ? CLI_USAGE : status;

@@ -83,6 +83,7 @@ struct cli {
     const char *program; /* the prefix of error messages */
     char **operands;     /* ends with NULL */
     void *options;       /* the command's own struct */
+    unsigned needs;      /* the command's, unless its arguments need something else */
 
     const char *nodes, *proxy, *dir; /* NULL if not given */
     const char *ns;                  /* a valid namespace, or NULL */

@@ -258,6 +258,11 @@ bool ctl_leader_has_resent(const struct ctl_leader *l)
     return l->n_tried > 0;
 }
 
+bool ctl_leader_is_missing(const struct ctl_leader *l)
+{
+    return l->status.n_members > 0 && (l->status.leader == 0 || l->status.leader == l->status.id);
+}
+
 uint64_t ctl_leader_cluster(const struct ctl_leader *l)
 {
     return l->cluster;

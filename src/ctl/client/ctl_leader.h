@@ -37,6 +37,8 @@ CB_MUST_USE bool ctl_leader_follow(struct ctl_leader *l,
 bool ctl_leader_has_refused(const struct ctl_leader *l);
 /* Returns whether the last call was sent more than once. */
 bool ctl_leader_has_resent(const struct ctl_leader *l);
+/* After a failed call: returns whether a member has reported that there is no leader. */
+bool ctl_leader_is_missing(const struct ctl_leader *l);
 /* Returns the targets' cluster id, which may be 0. */
 uint64_t ctl_leader_cluster(const struct ctl_leader *l);
 /* Returns the buffer that receives errors. */

@@ -8,8 +8,6 @@
 #include "common/wire/wire_jobs.h"
 #include "ctl/client/ctl_change.h"
 #include "ctl/client/ctl_installed.h"
-#include "ctl/client/ctl_leader.h"
-#include "ctl/client/ctl_proxy.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/local/ctl_cluster.h"
@@ -90,7 +88,7 @@ static bool select_given_proxy(struct resolver *r)
 {
     enum ctl_server server = select_proxy(r, r->cli->proxy, "the command line");
     r->is_by_proxy = true;
-    if (server == CTL_SERVER_BEANSTALKD && (r->cli->command->needs & CLI_ANY_SERVER) != 0) {
+    if (server == CTL_SERVER_BEANSTALKD && (r->cli->needs & CLI_ANY_SERVER) != 0) {
         cb_buf_clear(&r->cli->error);
         return true;
     }
@@ -231,6 +229,7 @@ static bool check_nodes_of_proxy(struct resolver *r)
                        "cluster %016" PRIx64 " now; select them with --nodes",
                        t->proxy, of_proxy, t->cluster);
     }
+    t->route.leader = t->cluster == 0 ? CTL_LEADER_UNREACHABLE : CTL_LEADER_NONE;
     t->cluster = of_proxy != 0 ? of_proxy : t->cluster;
     return true;
 }
@@ -314,16 +313,6 @@ static bool take_namespace_of_identity(struct resolver *r)
     return true;
 }
 
-static bool is_migrating(const struct wire_status *leader)
-{
-    for (uint32_t i = 0; i < leader->n_proxies; i++) {
-        if (leader->proxies[i].migrate_from[0] != '\0') {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Does not wait for a member that is down. Any node returns a status, so a request that only the
  * leader answers comes first. Returns NULL without a leader. */
 static const struct wire_status *status_of_leader(struct ctl_leader *l)
@@ -332,9 +321,14 @@ static const struct wire_status *status_of_leader(struct ctl_leader *l)
     struct cb_buf request = CB_BUF_NULL;
     struct cb_span reply;
     wire_tube_query_encode(&query, &request);
-    bool ok = ctl_leader_call(l, WIRE_JOBS_LIST_TUBES, cb_buf_span(&request), &reply);
+    const struct wire_status *status = NULL;
+    for (int tries = 2; status == NULL && tries > 0 && /* a leader can fail between the calls */
+                        ctl_leader_call(l, WIRE_JOBS_LIST_TUBES, cb_buf_span(&request), &reply);
+         tries--) {
+        status = ctl_leader_status(l);
+    }
     cb_buf_fini(&request);
-    return ok ? ctl_leader_status(l) : NULL;
+    return status;
 }
 
 /* Nodes of earlier releases would ignore the namespace, and show or change the whole cluster. */
@@ -353,20 +347,6 @@ static bool enter_namespace(struct resolver *r)
     struct ctl_status status;
     return ok || (cb_buf_len(error) == 0 && ctl_await_level(t, CTL_LEVEL_NAMESPACES, "--namespace",
                                                             &status, error) == CTL_LEVEL_REACHED);
-}
-
-/* Only the nodes can log who has changed a job. Only a proxy reaches the jobs that it migrates. */
-static bool can_use_nodes(struct resolver *r)
-{
-    if (r->is_by_proxy || r->cli->command->effect == CLI_READS || !ctl_installed_is_operator() ||
-        r->targets.cluster == 0) {
-        return false;
-    }
-    struct ctl_leader *l = ctl_leader_open(&r->targets, &r->ignored);
-    const struct wire_status *leader = status_of_leader(l);
-    bool ok = leader != NULL && leader->level >= CTL_LEVEL_NAMESPACES && !is_migrating(leader);
-    ctl_leader_close(l);
-    return ok;
 }
 
 static void announce(const struct resolver *r)
@@ -390,44 +370,60 @@ static void resolver_fini(void *data)
 
 static bool load_identity(struct resolver *r)
 {
-    const struct cli_command *c = r->cli->command;
-    if ((c->needs & CLI_NODES) != 0 && r->targets.n == 0) {
+    if ((r->cli->needs & CLI_NODES) != 0 && r->targets.n == 0) {
         return CB_FAIL(&r->cli->error,
                        "the listener at %s does not name the nodes; add --nodes, or name a bundle "
                        "in " CTL_IDENTITY_VARIABLE,
                        r->targets.proxy);
     }
-    if ((c->needs & CLI_NODES) != 0) {
+    if ((r->cli->needs & CLI_NODES) != 0) {
         return ctl_installed_use(&r->identity, &r->cli->error);
     }
-    if (c->scope == CLI_SCOPED && r->targets.n > 0 &&
+    if (r->cli->command->scope == CLI_SCOPED && r->targets.n > 0 &&
         !ctl_installed_use(&r->identity, &r->ignored)) {
         cb_buf_clear(&r->ignored); /* the proxy needs no certificate */
     }
     return true;
 }
 
-/* Decides whether the command works through the nodes or a proxy, and checks the cluster's id. */
+static struct ctl_route_facts route_facts(const struct resolver *r)
+{
+    unsigned needs = r->cli->needs;
+    return (struct ctl_route_facts){.work = (needs & CLI_PROXY) == 0           ? CTL_WORK_FORCE
+                                            : (needs & CLI_PREFERS_NODES) == 0 ? CTL_WORK_PUT
+                                            : (needs & CLI_NODES) != 0         ? CTL_WORK_DASHBOARD
+                                            : r->cli->command->effect == CLI_READS ? CTL_WORK_SHOW
+                                                                                   : CTL_WORK_PLAIN,
+                                    .caller = r->targets.ns != NULL         ? CTL_AS_NAMESPACE
+                                              : ctl_installed_is_operator() ? CTL_AS_OPERATOR
+                                                                            : CTL_AS_ANYONE,
+                                    .nodes = r->targets.n == 0 ? CTL_NODES_UNKNOWN
+                                             : r->is_by_proxy  ? CTL_NODES_OF_GIVEN_PROXY
+                                                               : CTL_NODES_SELECTED};
+}
+
+/* Checks the cluster's id. Finds a proxy if the command always uses one, or to learn that id. */
 static bool connect_targets(struct resolver *r)
 {
-    const struct cli_command *c = r->cli->command;
+    const struct cli *cli = r->cli;
     struct ctl_targets *t = &r->targets;
-    bool prefers_nodes = (c->needs & CLI_PREFERS_NODES) != 0 && t->n > 0;
-    bool is_scoped = t->ns != NULL && (prefers_nodes || (c->needs & CLI_NODES) != 0);
-    bool wants_proxy =
-        ((c->needs & CLI_PROXY) != 0 && !(is_scoped && prefers_nodes)) || r->cli->proxy != NULL;
+    t->route = route_facts(r);
+    enum ctl_route route = ctl_route_choose(t->route);
+    bool is_scoped = t->ns != NULL && route == CTL_ROUTE_NODES;
+    bool wants_proxy = ((cli->needs & CLI_PROXY) != 0 && !is_scoped) || cli->proxy != NULL;
     bool has_proxy = t->proxy[0] != '\0';
-    bool is_change = c->effect != CLI_READS;
+    bool is_change = cli->command->effect != CLI_READS;
     if (has_proxy
-            ? is_change && (is_scoped || (c->needs & CLI_NODES) != 0) && !check_nodes_of_proxy(r)
+            ? is_change && (is_scoped || (cli->needs & CLI_NODES) != 0) && !check_nodes_of_proxy(r)
             : (wants_proxy || is_change) && !learn_cluster_id(r)) {
         return false;
     }
     if (is_scoped && !enter_namespace(r)) {
         return false;
     }
-    t->uses_nodes = prefers_nodes && (is_scoped || can_use_nodes(r));
-    return has_proxy || !wants_proxy || (t->uses_nodes && r->cli->proxy == NULL) || find_proxy(r);
+    t->route.leader = t->cluster == 0 ? CTL_LEADER_UNREACHABLE : t->route.leader;
+    bool is_needed = route == CTL_ROUTE_PROXY || t->cluster == 0 || cli->proxy != NULL;
+    return has_proxy || !wants_proxy || !is_needed || find_proxy(r);
 }
 
 const struct ctl_targets *ctl_resolve(struct cli *cli)
@@ -457,5 +453,31 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
     if (c->effect != CLI_READS) {
         announce(r);
     }
+    r->targets.resolver = r;
     return &r->targets;
+}
+
+enum ctl_route ctl_resolve_route(const struct ctl_targets *t,
+                                 struct ctl_route_facts *facts,
+                                 struct ctl_leader **leader,
+                                 struct beanstalk *proxy)
+{
+    if (ctl_route_choose(*facts) != CTL_ROUTE_PROXY && *leader == NULL) {
+        *leader = ctl_leader_open(t, proxy->error);
+    }
+    if (ctl_route_choose(*facts) == CTL_ROUTE_WAIT) {
+        const struct wire_status *s = status_of_leader(*leader);
+        facts->leader = s == NULL && ctl_leader_is_missing(*leader) ? CTL_LEADER_NONE
+                        : s == NULL                                 ? CTL_LEADER_UNREACHABLE
+                        : s->level < CTL_LEVEL_NAMESPACES           ? CTL_LEADER_OLD
+                        : ctl_status_migration(s) != NULL           ? CTL_LEADER_MIGRATING
+                                                                    : CTL_LEADER_CURRENT;
+    }
+    enum ctl_route route = ctl_route_choose(*facts);
+    if (route != CTL_ROUTE_PROXY) {
+        return route;
+    }
+    bool ok = t->proxy[0] != '\0' && ctl_proxy_connect(proxy, t);
+    cb_buf_clear(proxy->error); /* another proxy may do */
+    return ok || (find_proxy(t->resolver) && ctl_proxy_connect(proxy, t)) ? route : CTL_ROUTE_WAIT;
 }

@@ -362,16 +362,23 @@ bool ctl_status_probe(const char *address, uint64_t timeout_ns, struct wire_stat
     return fetch(address, CTL_RPC_PROBE, timeout_ns, out);
 }
 
-void ctl_status_warn_of_migration(const struct wire_status *leader)
+const char *ctl_status_migration(const struct wire_status *leader)
 {
     for (uint32_t i = 0; i < leader->n_proxies; i++) {
-        const char *old = leader->proxies[i].migrate_from;
-        if (old[0] != '\0') {
-            fprintf(stderr,
-                    "warning: jobs that are still on beanstalkd at %s are not included; move them "
-                    "with 'coolbeans migrate finish %s'\n",
-                    old, old);
-            return;
+        if (leader->proxies[i].migrate_from[0] != '\0') {
+            return leader->proxies[i].migrate_from;
         }
+    }
+    return NULL;
+}
+
+void ctl_status_warn_of_migration(const struct wire_status *leader)
+{
+    const char *old = ctl_status_migration(leader);
+    if (old != NULL) {
+        fprintf(stderr,
+                "warning: jobs that are still on beanstalkd at %s are not included; move them "
+                "with 'coolbeans migrate finish %s'\n",
+                old, old);
     }
 }

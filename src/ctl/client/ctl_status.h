@@ -148,8 +148,9 @@ ctl_status_fetch(const char *address, uint64_t timeout_ns, struct wire_status *o
 /* The same without the user's --timeout, for a node that may be dead. */
 CB_MUST_USE bool
 ctl_status_probe(const char *address, uint64_t timeout_ns, struct wire_status *out);
-/* Warns on stderr if a proxy in the leader's status also serves jobs of a beanstalkd, which a
- * command that reads the nodes cannot see. */
+/* Returns the address of a beanstalkd whose jobs a proxy of this leader serves, or NULL. */
+const char *ctl_status_migration(const struct wire_status *leader);
+/* Warns of those jobs on stderr, since a command that reads the nodes cannot see them. */
 void ctl_status_warn_of_migration(const struct wire_status *leader);
 
 #endif

@@ -8,16 +8,18 @@
 
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
+#include "ctl/client/ctl_route.h"
 
 /* It points into itself, so it must not be copied. */
 struct ctl_targets {
     char text[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
     const char *v[CB_CLUSTER_NODES_MAX]; /* the nodes' gRPC addresses */
     unsigned n;
-    char proxy[CB_ADDRESS_MAX]; /* may be empty unless the command needs a proxy */
-    uint64_t cluster;           /* its id; 0 if it is unknown or was not needed */
-    const char *ns;             /* that the command is confined to; NULL: none */
-    bool uses_nodes;            /* instead of a proxy, to read and change single jobs */
+    char proxy[CB_ADDRESS_MAX];   /* may be empty unless the command needs a proxy */
+    uint64_t cluster;             /* its id; 0 if it is unknown or was not needed */
+    const char *ns;               /* that the command is confined to; NULL: none */
+    struct ctl_route_facts route; /* at the start of the command */
+    struct resolver *resolver;    /* that selected it, if any */
     uint64_t timeout_ns; /* for each wait: for a leader, a reply, or the outcome of a request */
 };
 

@@ -1,10 +1,7 @@
 #include "ctl/jobs/ctl_queue.h"
 
-#include <inttypes.h>
-
 #include "common/base/cb_math.h"
 #include "common/sys/cb_clock.h"
-#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/jobs/ctl_history.h"
@@ -38,14 +35,15 @@ struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup)
         return NULL;
     }
     q->cluster = q->targets->cluster;
-    q->access = q->targets->uses_nodes ? &ctl_access_by_nodes : &ctl_access_by_proxy;
-    if ((cli->command->needs & CLI_NODES) != 0 || q->targets->uses_nodes) {
-        q->leader = ctl_leader_open(q->targets, q->error);
-    }
-    return (cli->command->needs & CLI_PROXY) == 0 || q->targets->uses_nodes ||
-                   ctl_proxy_connect(&q->proxy, q->targets)
-               ? q
-               : NULL;
+    q->route = q->targets->route;
+    q->leader = (cli->needs & CLI_NODES) != 0 ? ctl_leader_open(q->targets, q->error) : NULL;
+    return q;
+}
+
+enum ctl_route ctl_queue_route(struct ctl_queue *q, enum ctl_work work)
+{
+    q->route.work = work;
+    return ctl_resolve_route(q->targets, &q->route, &q->leader, &q->proxy);
 }
 
 bool ctl_queue_try_leader(struct ctl_queue *q,
@@ -56,7 +54,7 @@ bool ctl_queue_try_leader(struct ctl_queue *q,
     struct ctl_queue nodes = {.cluster = q->cluster, .error = &ignored};
     struct ctl_targets targets = {0};
     struct ctl_status status;
-    if (q->leader != NULL) {
+    if (q->leader != NULL && q->route.leader != CTL_LEADER_UNREACHABLE) {
         ask(q, data);
         cb_buf_clear(q->error);
         return true;
@@ -311,21 +309,6 @@ bool ctl_queue_grep(struct ctl_queue *q,
         }
     } while (query->from != 0 && limit > 0 && ctl_queue_has_time(q));
     return true;
-}
-
-bool ctl_queue_jobs(
-    struct ctl_queue *q, struct wire_job_query *query, uint64_t limit, ctl_job_fn visit, void *data)
-{
-    return ctl_queue_grep(q, query, &(struct ctl_filter){0}, limit, visit, data);
-}
-
-void ctl_queue_explain(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *job)
-{
-    cb_buf_printf(q->error, "job %" PRIu64 " is %s; %s", job->id, ctl_text_state(job->state),
-                  op == CB_OP_JOB_KICK
-                      ? "only buried and delayed jobs can be kicked, and reserved ones with --force"
-                  : op == CB_OP_JOB_BURY ? "'coolbeans bury --force' takes it from its worker"
-                                         : "'coolbeans delete --force' takes it from its worker");
 }
 
 static struct cb_span keep(uint8_t to[static CB_ADDRESS_MAX], struct cb_span address)

@@ -1,7 +1,5 @@
-/* What the command line and the dashboard do to a cluster's jobs.
+/* The connections of a command or the dashboard to a cluster, and the leader's lists of its jobs.
  *
- * Lists come from the leader's Jobs service. A change goes to the leader too where ctl_resolve.h
- * allows it, and is otherwise an ordinary command to a proxy.
  * Owns:     both connections, until the command ends.
  * Threads:  one; calls block.
  * Errors:   false with one line in `error`. Names of tubes were checked by the caller. */
@@ -18,32 +16,29 @@
 #include "ctl/jobs/ctl_tubes.h"
 
 #define CTL_NO_TUBE "there is no tube %s; 'coolbeans tubes' lists the tubes"
-#define CTL_NO_JOB "there is no job %" PRIu64
-#define CTL_PAUSE_IS_FULL                                                                          \
-    "cannot pause the empty tube %s: the cluster is full, or it or the namespace is at its limit " \
-    "of tubes; see 'coolbeans status' and 'coolbeans namespace list'"
-#define CTL_PAUSE_WARNING                                                                          \
-    "the tube had neither jobs nor clients; check its name with 'coolbeans tubes'"
 
 struct ctl_queue {
     const struct ctl_targets *targets; /* NULL for a backup */
     struct beanstalk proxy;
     struct ctl_leader *leader;
-    const struct ctl_access *access;
-    struct wire_job_page job;    /* that the nodes sent last */
-    bool is_missing;             /* the last job that was read does not exist */
-    bool is_lost;                /* the nodes have not answered a change */
-    struct pages *backup;        /* NULL: the leader answers */
-    struct ctl_history *history; /* NULL until it is needed */
+    struct ctl_route_facts route; /* of the current action */
+    struct wire_job_page job;     /* that the nodes sent last */
+    bool is_missing;              /* the last job that was read does not exist */
+    bool is_lost;                 /* a put got no reply */
+    struct pages *backup;         /* NULL: the leader answers */
+    struct ctl_history *history;  /* NULL until it is needed */
     uint64_t unsearched;    /* jobs that a search has passed over, whose error text may be lost */
     uint64_t cluster;       /* nodes of another cluster refuse requests that carry this id */
     uint64_t list_until_ns; /* a listing stops early at this monotonic time; 0: never */
     struct cb_buf *error;
 };
 
-/* Resolves the cluster and opens the connections that the command needs. If `backup` is not NULL,
- * lists come from that file instead. Returns NULL on failure. */
+/* Resolves the cluster. If `backup` is not NULL, lists come from that file instead.
+ * Returns NULL on failure. */
 struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup);
+
+/* Returns the route for that work, and connects to it. CTL_ROUTE_WAIT is a failure. */
+enum ctl_route ctl_queue_route(struct ctl_queue *q, enum ctl_work work);
 
 /* For a command that needs only a proxy, but can say more with the leader's help. Calls `ask` if
  * the queue already uses the nodes, or if a leader replies at once. Its errors are discarded.
@@ -51,8 +46,6 @@ struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup);
 bool ctl_queue_try_leader(struct ctl_queue *q,
                           void (*ask)(struct ctl_queue *nodes, void *data),
                           void *data);
-
-/* ---- reading ---- */
 
 /* Not for a backup. */
 struct ctl_history *ctl_queue_history(struct ctl_queue *q);
@@ -69,16 +62,9 @@ CB_MUST_USE bool ctl_queue_check_selection(struct ctl_queue *q,
 
 typedef void (*ctl_job_fn)(void *data, const struct wire_job_row *job);
 struct wire_job_query ctl_queue_query(const char *tube);
-/* Visits up to `limit` jobs, over as many pages as that takes. `query->from` then says where to go
- * on; 0: there are no more. */
-CB_MUST_USE bool ctl_queue_jobs(struct ctl_queue *q,
-                                struct wire_job_query *query,
-                                uint64_t limit,
-                                ctl_job_fn visit,
-                                void *data);
-/* The same for the jobs that match the filter. If the filter needs bodies, it fetches every
- * body in full, and cuts it to the query's `body_bytes` for `visit`. Failed and retrying jobs get
- * their error texts. */
+/* Visits up to `limit` jobs that match the filter. `query->from` then says where to continue; 0:
+ * there are no more. If the filter needs bodies, it fetches each in full, and cuts it to the
+ * query's `body_bytes` for `visit`. Failed and retrying jobs get their error texts. */
 CB_MUST_USE bool ctl_queue_grep(struct ctl_queue *q,
                                 struct wire_job_query *query,
                                 const struct ctl_filter *filter,
@@ -129,35 +115,8 @@ struct ctl_job {
     struct wire_group_row group; /* valid if `row.group` is not empty */
 };
 
-/* The same work on single jobs and tubes, through a proxy or through the nodes. */
-struct ctl_access {
-    /* Sets `q->is_missing`. Through a proxy, times are whole seconds. */
-    bool (*read)(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out);
-    /* Applies JOB_DELETE, JOB_BURY or JOB_KICK to a job that is not reserved. */
-    bool (*change)(struct ctl_queue *q, enum cb_op op, uint64_t id);
-    /* `state` is buried or delayed; `*n` says how many at most, and then how many it were. */
-    bool (*kick_tube)(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n);
-    /* Resumes the tube with 0 seconds. After a success, `*warning` is NULL or a line for the
-     * user. */
-    bool (*pause)(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning);
-};
-
-extern const struct ctl_access ctl_access_by_proxy, ctl_access_by_nodes;
-
-/* Appends why `op` does not apply to a job in that state. */
-void ctl_queue_explain(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *job);
 /* Adds what only the leader knows: holder, group, condition, cause and revision.
  * Needs `q->leader`. */
 CB_MUST_USE bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job);
-
-/* ---- changing ---- */
-
-/* Takes priority, delay, ttr and body from `job`, and sets its id. After a failure,
- * `q->is_lost` says whether the job may exist. */
-CB_MUST_USE bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *job);
-
-/* Returns true if the last reply rejects a conditional command. beanstalkd has none, and neither
- * has a cluster below feature level 3. */
-bool ctl_queue_is_unsupported(const struct ctl_queue *q);
 
 #endif

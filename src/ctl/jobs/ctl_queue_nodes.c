@@ -1,17 +1,19 @@
-/* The part of ctl_queue.h that needs no proxy from feature level 7 on. */
+/* The route to the leader. All but a redrive need feature level 7. */
 #include <inttypes.h>
 
+#include "common/base/cb_mem.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
-#include "ctl/jobs/ctl_action.h"
+#include "ctl/jobs/jobs_route.h"
 
-static bool read_job(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out)
+_Static_assert(CTL_BATCH_MAX <= CB_OPERATIONS_MAX, "a batch is one call");
+
+bool by_nodes_read(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out)
 {
     const struct wire_job_query query = {.id = id, .body_bytes = with_body ? CB_JOB_SIZE_MAX : 0};
     wire_job_page_fini(&q->job);
     q->is_missing = false;
     if (id != 0 && !ctl_queue_page(q, query, 1, &q->job)) {
-        q->is_lost = true;
         return false;
     }
     /* A job can be deleted while its body is read from the disk. */
@@ -29,53 +31,80 @@ static bool read_job(struct ctl_queue *q, uint64_t id, bool with_body, struct ct
     return true;
 }
 
-static bool change_job(struct ctl_queue *q, enum cb_op op, uint64_t id)
+/* A redrive counts as a kick, so the leader refuses to redrive or kick a job twice. */
+static struct cb_command command_for(const struct jobs_change *c, const struct seen_job *j)
 {
-    enum ctl_move_result result = CTL_MOVE_OUTDATED;
-    while (result == CTL_MOVE_OUTDATED) {
-        struct ctl_job job;
-        if (!read_job(q, id, false, &job)) {
-            return false;
-        }
-        if (job.row.state == CB_STATE_RESERVED ||
-            (op == CB_OP_JOB_KICK && job.row.state == CB_STATE_READY)) {
-            ctl_queue_explain(q, op, &job.row);
-            return false;
-        }
-        result = ctl_move_job(q, op, &job);
+    struct cb_command command = {
+        .op = j->op, .id = j->id, .tube = cb_span_str(c->tube), .kicks = j->kicks};
+    uint32_t any = 1U << CB_STATE_DELAYED | (j->op != CB_OP_JOB_KICK ? 1U << CB_STATE_READY : 0) |
+                   (j->op != CB_OP_JOB_BURY ? 1U << CB_STATE_BURIED : 0);
+    if (j->op != CB_OP_REDRIVE) {
+        command.count = j->state != 0 ? 1U << j->state : any;
+        command.count |= j->is_dead_letter ? CB_SEEN_AS_DEAD_LETTER : 0;
+        command.reserves = j->reserves;
+    } else if (c->to != NULL) {
+        command.note = cb_span_str(c->to);
     }
-    return result == CTL_MOVE_DONE;
+    return command;
 }
 
-static bool kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
+/* The tool resends an operation after a failover, and another operator may have been faster. A
+ * worker may even have finished a job that the first request has made ready. */
+static enum jobs_result
+find_effect(struct ctl_queue *q, const struct seen_job *j, bool is_resent, bool is_by_id)
 {
-    struct ctl_action a = {.op = CB_OP_JOB_KICK, .limit = *n};
-    bool ok = ctl_action_list(&a, q, &(struct ctl_selection){.tube = tube, .state = state});
-    while (ok && ctl_action_next(&a) != 0) {
-        ok = ctl_action_apply(&a, q, CTL_BATCH_MAX);
+    struct ctl_job now;
+    if (!by_nodes_read(q, j->id, false, &now)) {
+        if (!q->is_missing) {
+            return JOBS_UNKNOWN;
+        }
+        cb_buf_clear(q->error);
+        bool is_done = is_resent ? j->op != CB_OP_JOB_BURY : is_by_id && j->op == CB_OP_JOB_DELETE;
+        return is_done ? JOBS_DONE : JOBS_GONE;
     }
-    if (!ok && a.done > 0) {
-        cb_buf_printf(q->error, ". At least %" PRIu64 " were kicked", a.done);
-    }
-    *n = a.done;
-    ctl_action_fini(&a);
-    return ok;
+    bool has_effect = j->op == CB_OP_JOB_BURY
+                          ? now.row.state == CB_STATE_BURIED
+                          : j->op != CB_OP_JOB_DELETE && now.row.kicks != j->kicks;
+    return has_effect && (is_resent || is_by_id) ? JOBS_DONE : JOBS_CHANGED;
 }
 
-static bool
-pause_tube(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning)
+bool by_nodes_change(struct ctl_queue *q, const struct jobs_change *c)
+{
+    struct cb_command *commands = cb_calloc(c->n, sizeof(*commands));
+    struct cb_reply *replies = cb_calloc(c->n, sizeof(*replies));
+    uint64_t revisions[CTL_BATCH_MAX];
+    bool has_revisions = false, is_full = false;
+    for (size_t i = 0; i < c->n; i++) {
+        commands[i] = command_for(c, &c->jobs[i]);
+        revisions[i] = c->jobs[i].revision > CB_REVISION_FINAL ? c->jobs[i].revision : 0;
+        has_revisions |= revisions[i] != 0;
+    }
+    bool ok = ctl_admin_apply_to_revisions(q->leader, commands, has_revisions ? revisions : NULL,
+                                           (uint32_t)c->n, replies);
+    bool is_resent = ctl_leader_has_resent(q->leader);
+    /* An older leader cannot read a job by its id. */
+    bool looks_up = ok && (is_resent || (c->n == 1 && replies->code != CB_REPLY_DONE)) &&
+                    ctl_leader_level(q->leader) >= cb_op_specs[CB_OP_JOB_KICK].level;
+    for (size_t i = 0; ok && i < c->n; i++) {
+        struct seen_job *j = &c->jobs[i];
+        j->result = (uint8_t)(replies[i].code == CB_REPLY_DONE ? JOBS_DONE
+                              : looks_up ? find_effect(q, j, is_resent, c->source == JOBS_BY_ID)
+                                         : JOBS_CHANGED);
+        ok = j->result != JOBS_UNKNOWN;
+        is_full |= replies[i].code == CB_REPLY_FULL;
+    }
+    cb_free(commands);
+    cb_free(replies);
+    return ok && (!is_full ||
+                  CB_FAIL(q->error, "the cluster is too full for more tubes; let workers finish "
+                                    "the jobs that are ready, or name one tube with --to"));
+}
+
+bool by_nodes_pause(struct ctl_queue *q, const char *tube, uint32_t seconds)
 {
     const struct cb_command command = {
         .op = CB_OP_TUBE_PAUSE, .tube = cb_span_str(tube), .delay = seconds};
     struct cb_reply reply;
-    struct ctl_tubes found = {0};
-    bool ok = ctl_queue_tubes(q, tube, &found) && ctl_admin_apply(q->leader, &command, 1, &reply);
-    *warning = found.n == 0 ? CTL_PAUSE_WARNING : NULL;
-    ctl_tubes_fini(&found);
-    if (ok && reply.code != CB_REPLY_DONE) {
-        return CB_FAIL(q->error, CTL_PAUSE_IS_FULL, tube);
-    }
-    return ok;
+    return ctl_admin_apply(q->leader, &command, 1, &reply) &&
+           (reply.code == CB_REPLY_DONE || CB_FAIL(q->error, CTL_PAUSE_IS_FULL, tube));
 }
-
-const struct ctl_access ctl_access_by_nodes = {read_job, change_job, kick_tube, pause_tube};

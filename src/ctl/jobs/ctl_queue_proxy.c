@@ -1,28 +1,24 @@
-/* The part of ctl_queue.h that is done in the beanstalkd protocol. */
+/* The route through a proxy, in the beanstalkd protocol. */
 #include <inttypes.h>
-#include <signal.h>
 
 #include "common/base/cb_extras.h"
-#include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/jobs/ctl_queue.h"
+#include "ctl/jobs/jobs_route.h"
 
-/* ---- one job ---- */
+_Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before any reply");
+
+/* ---- jobs ---- */
 
 static bool ask_of_job(struct ctl_queue *q, const char *command, uint64_t id, const char *reply)
 {
-    q->is_missing = false;
     if (!beanstalk_ask(&q->proxy, "%s %" PRIu64, command, id)) {
         return false;
     }
     q->is_missing = beanstalk_said(&q->proxy, "NOT_FOUND");
-    if (q->is_missing) {
-        return CB_FAIL(q->error, CTL_NO_JOB, id);
-    }
-    return beanstalk_expect(&q->proxy, reply);
+    return q->is_missing ? CB_FAIL(q->error, CTL_NO_JOB, id) : beanstalk_expect(&q->proxy, reply);
 }
 
-static bool read_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
+bool by_proxy_read(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out)
 {
     const struct beanstalk *p = &q->proxy;
     if (!ask_of_job(q, "stats-job", id, "OK")) {
@@ -54,12 +50,8 @@ static bool read_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
     char state[16];
     beanstalk_stat(p, "state", state, sizeof(state));
     beanstalk_stat(p, "tube", out->tube, sizeof(out->tube));
-    return ctl_text_read_state(state, &out->row.state, q->error);
-}
-
-static bool read_job(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out)
-{
-    if (!read_stats(q, id, out) || (with_body && !ask_of_job(q, "peek", id, "FOUND"))) {
+    if (!ctl_text_read_state(state, &out->row.state, q->error) ||
+        (with_body && !ask_of_job(q, "peek", id, "FOUND"))) {
         return false;
     }
     out->row.body = with_body ? q->proxy.body : CB_SPAN_NULL;
@@ -67,73 +59,45 @@ static bool read_job(struct ctl_queue *q, uint64_t id, bool with_body, struct ct
     return true;
 }
 
-/* The protocol says NOT_FOUND also of a job in the wrong state. */
-static bool
-send_change(struct ctl_queue *q, enum cb_op op, const char *command, uint64_t id, const char *reply)
+/* A plain delete would mean that the job is done, and dedup-window would drop its next put. The
+ * last `use` lets the emptied tube disappear although the connection stays open. */
+static bool delete_here(struct beanstalk *p, const struct jobs_change *c)
 {
-    struct ctl_job job;
-    if (!beanstalk_ask(&q->proxy, "%s %" PRIu64, command, id)) {
-        return false;
+    struct cb_buf commands = CB_BUF_NULL;
+    struct seen_job *end = c->jobs + c->n;
+    bool has_state = c->jobs->state != 0;
+    cb_buf_printf(&commands, "use %s\r\n", c->tube);
+    for (const struct seen_job *j = c->jobs; j < end; j++) {
+        cb_buf_printf(&commands, "delete-here%s %" PRIu64 "%s%s\r\n", has_state ? "-if" : "", j->id,
+                      has_state ? " " : "", has_state ? ctl_text_state(j->state) : "");
     }
-    if (!beanstalk_said(&q->proxy, "NOT_FOUND")) {
-        return beanstalk_expect(&q->proxy, reply);
+    cb_buf_append_str(&commands, "use default\r\n");
+    bool ok =
+        beanstalk_send_pipelined(p, &commands) && beanstalk_read(p) && beanstalk_expect(p, "USING");
+    for (struct seen_job *j = c->jobs; ok && j < end && (ok = beanstalk_read(p)); j++) {
+        bool may_be_migrating = c->source != JOBS_LISTED && beanstalk_said(p, "NOT_FOUND");
+        ok = may_be_migrating || older_is_needed(p) || take_reply(p, "DELETED", j);
     }
-    if (read_stats(q, id, &job)) {
-        ctl_queue_explain(q, op, &job.row);
+    ok = ok && beanstalk_read(p) && beanstalk_expect(p, "USING");
+    /* Workers change states all the time, so a state is checked right before its job's delete. */
+    for (size_t i = 0, step = has_state ? 1 : c->n; ok && i < c->n; i += step) {
+        ok = older_delete(p, c->tube, c->jobs + i, step);
     }
-    return false;
-}
-
-bool ctl_queue_is_unsupported(const struct ctl_queue *q)
-{
-    /* A proxy without a leader does not know yet, which is no reason to use weaker commands. */
-    return beanstalk_said(&q->proxy, "UNKNOWN_COMMAND") ||
-           (beanstalk_said(&q->proxy, "UNSUPPORTED") && strstr(q->proxy.line, "; retry") == NULL);
-}
-
-/* If the connection closed between the two commands, the job would become ready. Signals therefore
- * wait until both are done. */
-static bool bury_in_two_steps(struct ctl_queue *q, const struct wire_job_row *job)
-{
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, &before);
-    bool ok = send_change(q, CB_OP_JOB_BURY, "reserve-job", job->id, "RESERVED") &&
-              beanstalk_ask(&q->proxy, "bury %" PRIu64 " %" PRIu64, job->id, job->priority) &&
-              beanstalk_expect(&q->proxy, "BURIED");
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
     return ok;
 }
 
-static bool bury(struct ctl_queue *q, uint64_t id)
+bool by_proxy_change(struct ctl_queue *q, const struct jobs_change *c)
 {
-    struct ctl_job job;
-    do { /* NOT_FOUND: the job's state has changed since it was read */
-        if (!read_stats(q, id, &job)) {
-            return false;
-        }
-        if (job.row.state == CB_STATE_BURIED) {
-            return true;
-        }
-        if (job.row.state == CB_STATE_RESERVED) {
-            ctl_queue_explain(q, CB_OP_JOB_BURY, &job.row);
-            return false;
-        }
-        if (!beanstalk_ask(&q->proxy, "bury-if %" PRIu64 " %s", id,
-                           ctl_text_state(job.row.state))) {
-            return false;
-        }
-    } while (beanstalk_said(&q->proxy, "NOT_FOUND"));
-    return ctl_queue_is_unsupported(q) ? bury_in_two_steps(q, &job.row)
-                                       : beanstalk_expect(&q->proxy, "BURIED");
-}
-
-static bool change_job(struct ctl_queue *q, enum cb_op op, uint64_t id)
-{
-    return op == CB_OP_JOB_BURY   ? bury(q, id)
-           : op == CB_OP_JOB_KICK ? send_change(q, op, "kick-job", id, "KICKED")
-                                  : send_change(q, op, "delete", id, "DELETED");
+    struct beanstalk *p = &q->proxy;
+    struct seen_job *j = c->jobs;
+    CB_ASSERT(j->op == CB_OP_JOB_DELETE || c->n == 1);
+    if (j->op == CB_OP_JOB_BURY) {
+        return beanstalk_ask(p, "bury-if %" PRIu64 " %s", j->id, ctl_text_state(j->state)) &&
+               (older_is_needed(p) ? older_bury(p, j) : take_reply(p, "BURIED", j));
+    }
+    return j->op == CB_OP_JOB_DELETE
+               ? delete_here(p, c)
+               : beanstalk_ask(p, "kick-job %" PRIu64, j->id) && take_reply(p, "KICKED", j);
 }
 
 /* ---- one tube ---- */
@@ -168,7 +132,8 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
                   job->delay, job->ttr, job->body.len);
     cb_buf_append(&put, job->body.ptr, job->body.len);
     cb_buf_append_str(&put, "\r\n");
-    bool is_sent = use(q, tube) && beanstalk_send(&q->proxy, cb_buf_span(&put));
+    bool is_sent = ctl_queue_route(q, CTL_WORK_PUT) == CTL_ROUTE_PROXY && use(q, tube) &&
+                   beanstalk_send(&q->proxy, cb_buf_span(&put));
     bool ok = is_sent && beanstalk_read(&q->proxy);
     q->is_lost = is_sent && !ok;
     cb_buf_fini(&put);
@@ -181,93 +146,30 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
     return ok && beanstalk_expect(&q->proxy, "INSERTED");
 }
 
-/* The protocol's kick takes delayed jobs when none is buried, and the count of buried jobs may be
- * outdated by then. So buried jobs are kicked by id, one at a time. */
-static bool kick_buried_by_id(struct ctl_queue *q, uint64_t *n)
+bool by_proxy_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
 {
     struct beanstalk *p = &q->proxy;
-    uint64_t most = *n;
-    for (*n = 0; *n < most; *n += beanstalk_said(p, "KICKED")) {
-        if (!beanstalk_ask(p, "peek-buried")) {
-            return false;
-        }
-        if (beanstalk_said(p, "NOT_FOUND")) {
-            break;
-        }
-        if (!beanstalk_expect(p, "FOUND") ||
-            !beanstalk_ask(p, "kick-job %" PRIu64, beanstalk_number(p)) ||
-            !(beanstalk_said(p, "NOT_FOUND") || beanstalk_expect(p, "KICKED"))) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
-{
-    struct beanstalk *p = &q->proxy;
-    if (!beanstalk_ask(p, "stats-tube %s", tube) || !expect_of_tube(q, tube, "OK")) {
+    if (!beanstalk_ask(p, "stats-tube %s", tube) || !expect_of_tube(q, tube, "OK") ||
+        !use(q, tube) || !beanstalk_ask(p, "kick-if %" PRIu64 " %s", *n, ctl_text_state(state))) {
         return false;
     }
-    uint64_t buried = beanstalk_stat_number(p, "current-jobs-buried");
-    if (!use(q, tube) || !beanstalk_ask(p, "kick-if %" PRIu64 " %s", *n, ctl_text_state(state))) {
-        return false;
-    }
-    if (ctl_queue_is_unsupported(q)) {
-        if (state == CB_STATE_BURIED) {
-            *n = cb_min(*n, buried);
-            return kick_buried_by_id(q, n);
-        }
-        if (buried > 0) {
-            return CB_FAIL(q->error,
-                           "%s has buried jobs, which a kick takes first; kick or clear those",
-                           tube);
-        }
-        if (!beanstalk_ask(p, "kick %" PRIu64, *n)) {
-            return false;
-        }
+    if (older_is_needed(p)) {
+        return older_kick_tube(p, tube, state, n);
     }
     *n = beanstalk_number(p);
     return beanstalk_expect(p, "KICKED");
 }
 
-struct lookup {
-    const char *tube;
-    bool is_found;
-};
-
-static void look_up(struct ctl_queue *q, void *data)
-{
-    struct lookup *l = data;
-    struct ctl_tubes found = {0};
-    l->is_found = ctl_queue_tubes(q, l->tube, &found) && found.n > 0;
-    ctl_tubes_fini(&found);
-}
-
-/* Returns true if the leader can be reached, and lists the tube for its recent runs. */
-static bool is_listed(struct ctl_queue *q, const char *tube)
-{
-    struct lookup l = {.tube = tube};
-    ctl_queue_try_leader(q, look_up, &l);
-    return l.is_found;
-}
-
-static bool
-pause_tube(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning)
+bool by_proxy_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning)
 {
     struct beanstalk *p = &q->proxy;
-    /* This also makes a proxy that has just started learn the cluster's feature level. */
-    if (!beanstalk_ask(p, "stats-tube %s", tube)) {
-        return false;
-    }
-    *warning = beanstalk_said(p, "NOT_FOUND") && !is_listed(q, tube) ? CTL_PAUSE_WARNING : NULL;
     if (!beanstalk_ask(p, "coolbeans-pause %s %" PRIu32, tube, seconds)) {
         return false;
     }
     if (beanstalk_said(p, "OUT_OF_MEMORY")) {
         return CB_FAIL(q->error, CTL_PAUSE_IS_FULL, tube);
     }
-    if (!ctl_queue_is_unsupported(q)) {
+    if (!older_is_needed(p)) {
         return beanstalk_expect(p, "PAUSED");
     }
     *warning = seconds > 0 ? "this server has only beanstalkd's pause, which ends as soon as the "
@@ -276,5 +178,3 @@ pause_tube(struct ctl_queue *q, const char *tube, uint32_t seconds, const char *
     return beanstalk_ask(p, "pause-tube %s %" PRIu32, tube, seconds) &&
            expect_of_tube(q, tube, "PAUSED");
 }
-
-const struct ctl_access ctl_access_by_proxy = {read_job, change_job, kick_tube, pause_tube};

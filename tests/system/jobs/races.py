@@ -63,6 +63,9 @@ def clear_deletes_only_what_it_counted(options):
             agree()
             equal(clear.stdout.read(), "deleted 2 jobs\n", "its output")
         equal([client.stats_job(job)["state"] for job in (kicked, late)], ["ready", "buried"], "the others")
+        until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
+        equal(cleared_after(c, lambda: (client.kick_job(late), c.tool("bury", late, c.via_proxy)), "--failed",
+                            c.via_proxy), (0, "deleted 0 jobs\n"), "a job that has failed again")
 
 
 def cleared_after(c, change, *words):
@@ -128,7 +131,8 @@ def an_older_leader_deletes_no_job_that_a_put_can_update(options):
         set_policy(c, "unique=json:id")
         job = client.put(b'{"id":0,"v":"bad"}')
         set_policy(c, "unique=none")  # the job keeps its key
-        c.tool("clear", "default", *bad, "--yes", code=1)
+        client.put(b'{"v":"other"}')
+        equal(c.tool.json("clear", "default", "--grep=other", "--yes", c.via_nodes), {"deleted": 1}, "without unique")
         for via in c.via_nodes, c.via_proxy:
             equal(cleared_after(c, lambda: (update("bad"), set_policy(c, "unique=none")), via)[0], 1,
                   "the exit status after a brief policy")
@@ -337,6 +341,8 @@ def beanstalkd_has_no_conditional_commands(options):
         equal(c.tool.json("bury", *jobs[:2], "-a", address), {"buried": 2}, "bury")
         equal([c.tool.json("kick", "default", "-a", address)["kicked"] for _ in range(2)], [2, 0], "two kicks")
         equal(states(client), [2, 2, 0], "ready, delayed and buried jobs")
+        equal(c.tool.json("kick", "default", "--state=delayed", "-n", 1, "-a", address), {"kicked": 1}, "delayed")
+        equal(c.tool.json("delete", *jobs, jobs[0], "-a", address, code=1), {"deleted": 4}, "delete")
 
 
 if __name__ == "__main__":

@@ -40,7 +40,8 @@ def an_ambiguous_id_changes_no_job(options):
         for job in [worker.reserve(0)[0] for _ in payments]:  # more than a relay remembers
             worker.delete(job)
         c.delete(OFFSET + reminder)
-        equal([c.stats()[f"current-jobs-{state}"] for state in ("ready", "delayed")], [0, 39], "the jobs")
+        rig.tool("delete", OFFSET + reminder + 1, rig.via_proxy)
+        equal([c.stats()[f"current-jobs-{state}"] for state in ("ready", "delayed")], [0, 38], "the jobs")
 
 
 def pauses_apply_to_both_servers(options):

@@ -445,12 +445,9 @@ static bool send_jobs(struct proxy_load *l, const char *verb)
 /* Selects the cluster as a command does that needs only a proxy. */
 static const struct ctl_targets *find_proxy(struct cli *cli)
 {
-    const struct cli_command *command = cli->command;
-    struct cli_command with_proxy = *command;
-    with_proxy.needs = CLI_PROXY;
-    cli->command = &with_proxy;
+    cli->needs = CLI_PROXY;
     const struct ctl_targets *t = ctl_resolve(cli);
-    cli->command = command;
+    cli->needs = cli->command->needs;
     return t;
 }
 

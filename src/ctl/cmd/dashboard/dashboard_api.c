@@ -97,64 +97,43 @@ static json_t *get_namespaces(struct ctl_queue *q, const struct dashboard_args *
 /* ---- changing ---- */
 
 /* Reads the job, and fails unless it is as the page showed it. A redrive counts as a kick. Callers
- * written for earlier releases send no fingerprint, or only the id. */
+ * written for earlier releases send no fingerprint. */
 static bool read_unchanged(struct ctl_queue *q, const struct dashboard_args *a, struct ctl_job *job)
 {
-    if (!q->access->read(q, a->id, a->fingerprint != 0, job)) {
+    bool is_exact = a->fingerprint != 0;
+    if (!jobs_read(q, a->id, is_exact, job) || (is_exact && !ctl_queue_holder(q, job))) {
         return false;
     }
-    if (a->state != 0 && (job->row.state != a->state || job->row.kicks != a->kicks ||
-                          strcmp(job->tube, a->tube) != 0)) {
-        return CB_FAIL(
-            q->error, "job %" PRIu64 " has changed meanwhile and is now %s in %s; nothing was done",
-            a->id, ctl_text_state(job->row.state), job->tube);
-    }
-    if (a->fingerprint == 0) {
-        job->row.revision = CB_REVISION_FINAL;
-        return true;
-    }
-    return ctl_queue_holder(q, job) &&
-           (a->fingerprint == dashboard_job_fingerprint(&job->row) ||
-            CB_FAIL(q->error, "job %" PRIu64 " has changed meanwhile; nothing was done", a->id));
+    job->row.revision = is_exact ? job->row.revision : CB_REVISION_FINAL;
+    return (job->row.state == a->state && job->row.kicks == a->kicks &&
+            strcmp(job->tube, a->tube) == 0 &&
+            (!is_exact || a->fingerprint == dashboard_job_fingerprint(&job->row))) ||
+           CB_FAIL(q->error, "job %" PRIu64 " has changed and is now %s in %s; nothing was done",
+                   a->id, ctl_text_state(job->row.state), job->tube);
 }
 
-static json_t *post_delete(struct ctl_queue *q, const struct dashboard_args *a)
+static json_t *post_job(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_job job;
+    const struct jobs_change c = {.source = JOBS_OPENED};
     bool ok = a->state == 0
-                  ? q->access->change(q, CB_OP_JOB_DELETE, a->id)
-                  : read_unchanged(q, a, &job) && ctl_action_on_job(q, CB_OP_JOB_DELETE, &job);
+                  ? jobs_change_id(q, a->op, a->id, 0, c) == JOBS_DONE
+                  : read_unchanged(q, a, &job) && jobs_change_one(q, a->op, &job, c) == JOBS_DONE;
     return ok ? json_object() : NULL;
-}
-
-/* The job can still change between the check and the kick. */
-static json_t *post_kick(struct ctl_queue *q, const struct dashboard_args *a)
-{
-    struct ctl_job job;
-    return read_unchanged(q, a, &job) && q->access->change(q, CB_OP_JOB_KICK, a->id) ? json_object()
-                                                                                     : NULL;
 }
 
 static json_t *post_kick_buried(struct ctl_queue *q, const struct dashboard_args *a)
 {
     uint64_t n = UINT32_MAX;
-    return q->access->kick_tube(q, a->tube, CB_STATE_BURIED, &n) ? ctl_json_count("kicked", n)
+    return ctl_action_kick_tube(q, a->tube, CB_STATE_BURIED, &n) ? ctl_json_count("kicked", n)
                                                                  : NULL;
 }
 
 static json_t *post_pause(struct ctl_queue *q, const struct dashboard_args *a)
 {
     const char *warning = NULL;
-    return q->access->pause(q, a->tube, a->seconds, &warning)
-               ? json_pack("{s:s*}", "warning", warning)
-               : NULL;
-}
-
-static json_t *post_redrive_job(struct ctl_queue *q, const struct dashboard_args *a)
-{
-    struct ctl_job job;
-    return read_unchanged(q, a, &job) && ctl_action_on_job(q, CB_OP_REDRIVE, &job) ? json_object()
-                                                                                   : NULL;
+    return jobs_pause(q, a->tube, a->seconds, &warning) ? json_pack("{s:s*}", "warning", warning)
+                                                        : NULL;
 }
 
 /* ---- requests ---- */
@@ -162,28 +141,29 @@ static json_t *post_redrive_job(struct ctl_queue *q, const struct dashboard_args
 static const struct route {
     const char *method, *name;
     json_t *(*answer)(struct ctl_queue *q, const struct dashboard_args *a); /* NULL: see q->error */
-    bool needs_tube, needs_proxy;
+    bool needs_tube;
+    enum cb_op op;
 } routes[] = {
-    {"GET", "overview", get_overview, false, false},
-    {"GET", "jobs", dashboard_get_jobs, true, false},
-    {"GET", "unfinished", dashboard_get_unfinished, true, false},
-    {"GET", "job", dashboard_get_job, false, true},
-    {"GET", "failures", dashboard_get_failures, true, false},
-    {"GET", "finished", dashboard_get_finished, true, false},
-    {"GET", "policy", get_policy, true, false},
-    {"GET", "groups", get_groups, true, false},
-    {"GET", "schedules", get_schedules, false, false},
-    {"GET", "workers", get_workers, true, false},
-    {"GET", "namespaces", get_namespaces, false, false},
-    {"GET", "count", dashboard_get_clear_count, true, false},
-    {"GET", "redrive-count", dashboard_get_redrive_count, true, false},
-    {"POST", "delete", post_delete, false, true},
-    {"POST", "kick", post_kick, false, true},
-    {"POST", "kick-buried", post_kick_buried, true, true},
-    {"POST", "pause", post_pause, true, true},
-    {"POST", "clear", dashboard_post_clear, false, true},
-    {"POST", "redrive", dashboard_post_redrive, false, false},
-    {"POST", "redrive-job", post_redrive_job, false, true},
+    {"GET", "overview", get_overview, false, 0},
+    {"GET", "jobs", dashboard_get_jobs, true, 0},
+    {"GET", "unfinished", dashboard_get_unfinished, true, 0},
+    {"GET", "job", dashboard_get_job, false, 0},
+    {"GET", "failures", dashboard_get_failures, true, 0},
+    {"GET", "finished", dashboard_get_finished, true, 0},
+    {"GET", "policy", get_policy, true, 0},
+    {"GET", "groups", get_groups, true, 0},
+    {"GET", "schedules", get_schedules, false, 0},
+    {"GET", "workers", get_workers, true, 0},
+    {"GET", "namespaces", get_namespaces, false, 0},
+    {"GET", "count", dashboard_get_count, true, CB_OP_JOB_DELETE},
+    {"GET", "redrive-count", dashboard_get_count, true, CB_OP_REDRIVE},
+    {"POST", "delete", post_job, false, CB_OP_JOB_DELETE},
+    {"POST", "kick", post_job, false, CB_OP_JOB_KICK},
+    {"POST", "kick-buried", post_kick_buried, true, 0},
+    {"POST", "pause", post_pause, true, 0},
+    {"POST", "clear", dashboard_post_batch, false, CB_OP_JOB_DELETE},
+    {"POST", "redrive", dashboard_post_batch, false, CB_OP_REDRIVE},
+    {"POST", "redrive-job", post_job, false, CB_OP_REDRIVE},
 };
 
 static const struct route *find_route(const struct dashboard_call *call)
@@ -249,13 +229,12 @@ static bool is_action(const struct route *route)
 bool dashboard_api_needs_admin(const struct dashboard_call *call)
 {
     const struct route *route = find_route(call);
-    return route != NULL && (is_action(route) || route->answer == dashboard_get_clear_count ||
-                             route->answer == dashboard_get_redrive_count);
+    return route != NULL && (is_action(route) || route->answer == dashboard_get_count);
 }
 
 static struct path describe_target(const struct route *route, const struct dashboard_args *a)
 {
-    if (route->answer == dashboard_post_clear || route->answer == dashboard_post_redrive) {
+    if (route->answer == dashboard_post_batch) {
         return dashboard_selection_describe(a->list);
     }
     if (route->answer == post_pause) {
@@ -267,11 +246,10 @@ static struct path describe_target(const struct route *route, const struct dashb
 static json_t *
 run_route(struct ctl_queue *q, const struct route *route, const struct dashboard_args *a)
 {
-    bool is_connected =
-        !route->needs_proxy || q->targets->uses_nodes || ctl_proxy_connect(&q->proxy, q->targets);
+    q->route = q->targets->route; /* the leader may have changed */
     bool may_stop = a->allows_partial && !is_action(route);
     q->list_until_ns = may_stop ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
-    json_t *answer = is_connected ? route->answer(q, a) : NULL;
+    json_t *answer = route->answer(q, a);
     q->list_until_ns = 0;
     /* An open connection would keep the tube that it uses alive, and not outlast its proxy. */
     beanstalk_close(&q->proxy);
@@ -317,6 +295,7 @@ static unsigned answer_call(struct dashboard_args *a, struct cb_buf *body)
         (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body))) {
         return 400;
     }
+    a->op = route->op;
     bool is_logged = a->overview->is_shared && is_action(route);
     json_t *answer = is_logged ? run_logged(q, route, a) : run_route(q, route, a);
     if (answer == NULL) {

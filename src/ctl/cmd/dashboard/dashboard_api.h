@@ -23,6 +23,7 @@ struct dashboard_call {
 struct dashboard_args {
     const struct dashboard_call *call;
     struct dashboard_overview *overview;
+    enum cb_op op; /* that the route counts or applies */
     bool wants_history, allows_partial;
     const char *tube, *filter;
     const char *grep, *group, *schedule;

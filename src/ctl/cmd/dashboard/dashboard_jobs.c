@@ -6,12 +6,12 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/jobs/ctl_action.h"
 #include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_history.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_record.h"
+#include "ctl/jobs/jobs_change.h"
 
 #define JOBS_SHOWN 25
 #define FAILURES_MAX 1000 /* of one request */
@@ -157,7 +157,7 @@ static void add_failure(void *data, const struct wire_job_row *job)
                   "by_group", (json_int_t)f.by_group, "tube", ctl_json_any_text(job->tube), "type",
                   f.type.name, "error", ctl_json_any_text(line), "cause", ctl_failure_of(job).cause,
                   "group", ctl_json_any_text(job->group), "can_redrive",
-                  ctl_action_can_redrive(job), "may_lack_error", may_lack_error));
+                  jobs_can_change(CB_OP_REDRIVE, job), "may_lack_error", may_lack_error));
 }
 
 static json_t *list_jobs(struct ctl_queue *q,
@@ -294,7 +294,7 @@ static json_t *existing_json(struct ctl_job *job, const struct wire_record *r)
     if (job->row.group.len > 0) {
         ctl_json_set(answer, "group_status", ctl_group_json(&job->group));
     }
-    ctl_json_set(answer, "can_redrive", json_boolean(ctl_action_can_redrive(&job->row)));
+    ctl_json_set(answer, "can_redrive", json_boolean(jobs_can_change(CB_OP_REDRIVE, &job->row)));
     if (r != NULL) {
         ctl_record_json_steps(answer, r);
     }
@@ -305,7 +305,7 @@ json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_history *h = ctl_queue_history(q);
     struct ctl_job job;
-    bool exists = q->access->read(q, a->id, true, &job);
+    bool exists = jobs_read(q, a->id, true, &job);
     if (exists ? !ctl_queue_holder(q, &job) : !q->is_missing) {
         return NULL;
     }

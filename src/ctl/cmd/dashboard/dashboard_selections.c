@@ -32,7 +32,7 @@ static void forget(struct selection *s)
 }
 
 /* Replaces the list that has been unused for longest. */
-static struct selection *begin(const struct dashboard_args *a, enum cb_op op)
+static struct selection *begin(const struct dashboard_args *a)
 {
     struct selection *oldest = selections;
     struct selection *oldest_own = NULL;
@@ -52,7 +52,7 @@ static struct selection *begin(const struct dashboard_args *a, enum cb_op op)
                      a->condition != CB_CONDITION_NONE;
     (void)snprintf(s->whole_tube, sizeof(s->whole_tube), "%s", is_narrow ? "" : a->tube);
     s->state = a->state;
-    s->action.op = op;
+    s->action.op = a->op;
     memcpy(s->user, a->call->user, sizeof(s->user));
     return s;
 }
@@ -101,21 +101,21 @@ static struct path describe(const struct dashboard_args *a, uint64_t count)
 }
 
 /* Each step of a count must select the same jobs, or the log would describe others. */
-static struct selection *begin_or_continue(const struct dashboard_args *a, enum cb_op op)
+static struct selection *begin_or_continue(const struct dashboard_args *a)
 {
     if (!a->allows_partial || a->list == 0) {
-        return begin(a, op);
+        return begin(a);
     }
     struct selection *s = find(a->list);
-    return s != NULL && s->action.op == op && s->action.from != 0 &&
+    return s != NULL && s->action.op == a->op && s->action.from != 0 &&
                    strcmp(describe(a, s->action.count).text, s->description.text) == 0
                ? s
                : NULL;
 }
 
-static json_t *count(struct ctl_queue *q, const struct dashboard_args *a, enum cb_op op)
+json_t *dashboard_get_count(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct selection *s = begin_or_continue(a, op);
+    struct selection *s = begin_or_continue(a);
     const struct ctl_selection selection = dashboard_selection(a);
     if (!use(s, q)) {
         return NULL;
@@ -131,16 +131,6 @@ static json_t *count(struct ctl_queue *q, const struct dashboard_args *a, enum c
                      (json_int_t)c->below_id, "dead_letters", (json_int_t)c->dead_letters,
                      "retrying", (json_int_t)c->retrying, "of_symfony", (json_int_t)c->of_symfony,
                      "from_outside", (json_int_t)c->from_outside);
-}
-
-json_t *dashboard_get_clear_count(struct ctl_queue *q, const struct dashboard_args *a)
-{
-    return count(q, a, CB_OP_JOB_DELETE);
-}
-
-json_t *dashboard_get_redrive_count(struct ctl_queue *q, const struct dashboard_args *a)
-{
-    return count(q, a, CB_OP_REDRIVE);
 }
 
 /* ---- batches ---- */
@@ -160,9 +150,10 @@ static struct selection *find_named(const struct dashboard_args *a)
 }
 
 /* The page requests each batch, so it can show progress, and stop. */
-static json_t *apply_batch(struct ctl_queue *q, struct selection *s, enum cb_op op)
+json_t *dashboard_post_batch(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    if (!use(s != NULL && s->action.op == op && s->action.from == 0 ? s : NULL, q)) {
+    struct selection *s = a->list == 0 && a->op == CB_OP_JOB_DELETE ? find_named(a) : find(a->list);
+    if (!use(s != NULL && s->action.op == a->op && s->action.from == 0 ? s : NULL, q)) {
         return NULL;
     }
     struct ctl_action *c = &s->action;
@@ -175,19 +166,9 @@ static json_t *apply_batch(struct ctl_queue *q, struct selection *s, enum cb_op 
         ctl_action_fini(c);
     }
     json_t *answer = json_pack("{s:I,s:b}", "done", (json_int_t)c->done, "has_more", next != 0);
-    if (op == CB_OP_JOB_DELETE) {
+    if (a->op == CB_OP_JOB_DELETE) {
         ctl_json_set_number(answer, "deleted", c->done - before);
         ctl_json_set_number(answer, "next", next);
     }
     return answer;
-}
-
-json_t *dashboard_post_clear(struct ctl_queue *q, const struct dashboard_args *a)
-{
-    return apply_batch(q, a->list != 0 ? find(a->list) : find_named(a), CB_OP_JOB_DELETE);
-}
-
-json_t *dashboard_post_redrive(struct ctl_queue *q, const struct dashboard_args *a)
-{
-    return apply_batch(q, find(a->list), CB_OP_REDRIVE);
 }

@@ -11,10 +11,8 @@
 #include "ctl/cmd/dashboard/dashboard_api.h"
 #include "ctl/pki/files.h"
 
-json_t *dashboard_get_clear_count(struct ctl_queue *q, const struct dashboard_args *a);
-json_t *dashboard_get_redrive_count(struct ctl_queue *q, const struct dashboard_args *a);
-json_t *dashboard_post_clear(struct ctl_queue *q, const struct dashboard_args *a);
-json_t *dashboard_post_redrive(struct ctl_queue *q, const struct dashboard_args *a);
+json_t *dashboard_get_count(struct ctl_queue *q, const struct dashboard_args *a);
+json_t *dashboard_post_batch(struct ctl_queue *q, const struct dashboard_args *a);
 /* Returns a list's fields for the log. */
 struct path dashboard_selection_describe(uint64_t number);
 

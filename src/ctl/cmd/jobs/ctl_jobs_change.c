@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "ctl/cli/ctl_text.h"
-#include "ctl/client/ctl_admin.h"
 #include "ctl/cmd/jobs/selection.h"
 #include "ctl/jobs/ctl_json.h"
 
@@ -102,55 +101,6 @@ struct change_options {
             .help = "take a reserved job from its worker, which may still be running it"           \
     }
 
-/* Only the nodes can list jobs, or take one from its worker. Otherwise a proxy or a beanstalkd is
- * enough. */
-static struct ctl_queue *open_with_nodes(struct cli *cli)
-{
-    struct cli_command *command = cli_own(cli, sizeof(*command), NULL);
-    *command = *cli->command;
-    command->needs = CLI_NODES | CLI_PROXY | CLI_PREFERS_NODES;
-    cli->command = command;
-    return ctl_queue_open(cli, NULL);
-}
-
-static bool change_by_force(struct ctl_queue *q, enum cb_op op, uint64_t id)
-{
-    struct ctl_job job;
-    if (!q->access->read(q, id, false, &job)) {
-        return false;
-    }
-    if (job.row.state != CB_STATE_RESERVED) {
-        return q->access->change(q, op, id);
-    }
-    if (!ctl_admin_check_release(q->leader, q->targets, op, "--force")) {
-        return false;
-    }
-    enum ctl_move_result result = ctl_move_job(q, op, &job);
-    if (result == CTL_MOVE_OUTDATED) {
-        cb_buf_printf(
-            q->error,
-            "job %" PRIu64
-            " was left unchanged, because its reservation has just ended; run the command again",
-            id);
-    } else if (result == CTL_MOVE_DONE) {
-        fprintf(stderr,
-                "warning: job %" PRIu64 " was reserved; its worker may still be running it\n", id);
-    }
-    return result == CTL_MOVE_DONE;
-}
-
-/* Without the nodes, the job can still change between this check and its kick. */
-static bool has_state(struct ctl_queue *q, uint64_t id, uint32_t state)
-{
-    struct ctl_job job;
-    bool ok = q->access->read(q, id, false, &job);
-    if (ok && job.row.state != state) {
-        cb_buf_printf(q->error, "job %" PRIu64 " is %s, not %s", id, ctl_text_state(job.row.state),
-                      ctl_text_state(state));
-    }
-    return ok && job.row.state == state;
-}
-
 /* A mistyped id stops everything before it begins. A job that refuses does not stop the others. */
 static enum cli_exit change_each(struct cli *cli, enum cb_op op, uint32_t state)
 {
@@ -161,21 +111,31 @@ static enum cli_exit change_each(struct cli *cli, enum cb_op op, uint32_t state)
             return CLI_USAGE;
         }
     }
-    struct ctl_queue *q = o->force ? open_with_nodes(cli) : ctl_queue_open(cli, NULL);
+    cli->needs = o->force ? CLI_NODES : cli->needs;
+    struct ctl_queue *q = ctl_queue_open(cli, NULL);
     if (q == NULL) {
         return CLI_FAILED;
     }
     for (; cli->operands[tried] != NULL && (o->limit == 0 || done < o->limit); tried++) {
         id = strtoull(cli->operands[tried], NULL, 10);
-        done += (state == 0 || has_state(q, id, state)) &&
-                (o->force ? change_by_force(q, op, id) : q->access->change(q, op, id));
-        if (q->targets->uses_nodes ? q->is_lost : q->proxy.fd < 0) {
+        enum jobs_result result =
+            jobs_change_id(q, op, id, state, (struct jobs_change){.force = o->force});
+        done += result == JOBS_DONE;
+        if (result == JOBS_UNKNOWN) {
             return CLI_FAILED; /* without an answer no count would be true */
         }
         cli_print_error(cli);
     }
     selection_print_count(cli, op, done);
     return done == tried ? CLI_DONE : CLI_FAILED;
+}
+
+static enum cli_exit change_selected(struct cli *cli, enum cb_op op, const struct ctl_selection *s)
+{
+    const struct change_options *o = cli->options;
+    cli->needs = CLI_NODES;
+    return selection_act(cli, ctl_queue_open(cli, NULL), s,
+                         (struct ctl_action){.op = op, .limit = o->limit}, 0);
 }
 
 static enum cli_exit run_delete(struct cli *cli)
@@ -209,8 +169,7 @@ static enum cli_exit run_bury(struct cli *cli)
     if (!is_narrow || cli->operands[1] != NULL) {
         return cli_usage(cli, "expected job ids, or one tube with a selection such as --grep");
     }
-    return selection_act(cli, open_with_nodes(cli), &s, (struct ctl_action){.op = CB_OP_JOB_BURY},
-                         0);
+    return change_selected(cli, CB_OP_JOB_BURY, &s);
 }
 
 static enum cli_exit run_kick(struct cli *cli)
@@ -235,12 +194,11 @@ static enum cli_exit run_kick(struct cli *cli)
         return change_each(cli, CB_OP_JOB_KICK, s.state);
     }
     if (is_narrow) {
-        return selection_act(cli, open_with_nodes(cli), &s,
-                             (struct ctl_action){.op = CB_OP_JOB_KICK, .limit = o->limit}, 0);
+        return change_selected(cli, CB_OP_JOB_KICK, &s);
     }
     uint64_t n = o->limit > 0 ? o->limit : UINT32_MAX;
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL || !q->access->kick_tube(q, tube, s.state != 0 ? s.state : CB_STATE_BURIED, &n)) {
+    if (q == NULL || !ctl_action_kick_tube(q, tube, s.state != 0 ? s.state : CB_STATE_BURIED, &n)) {
         return CLI_FAILED;
     }
     selection_print_count(cli, CB_OP_JOB_KICK, n);
@@ -330,7 +288,7 @@ static enum cli_exit run_pause(struct cli *cli)
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     const char *warning = NULL;
-    if (q == NULL || !q->access->pause(q, tube, seconds, &warning)) {
+    if (q == NULL || !jobs_pause(q, tube, seconds, &warning)) {
         return CLI_FAILED;
     }
     if (warning != NULL) {
@@ -373,8 +331,7 @@ static enum cli_exit run_clear(struct cli *cli)
     const struct change_options *o = cli->options;
     struct ctl_selection s;
     return selection_parse(cli, &o->selection, cli->operands[0], &s)
-               ? selection_act(cli, ctl_queue_open(cli, NULL), &s,
-                               (struct ctl_action){.op = CB_OP_JOB_DELETE}, 0)
+               ? change_selected(cli, CB_OP_JOB_DELETE, &s)
                : CLI_USAGE;
 }
 
@@ -395,7 +352,7 @@ const struct cli_command cmd_clear = {
                 "coolbeans clear exports --where tenant=7",
     .effect = CLI_CHANGES,
     .scope = CLI_SCOPED,
-    .needs = CLI_NODES | CLI_PROXY | CLI_PREFERS_NODES,
+    .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,
     .has_yes = true,

@@ -543,7 +543,7 @@ static enum cli_exit run_show(struct cli *cli)
     if (q == NULL) {
         return CLI_FAILED;
     }
-    if (!q->access->read(q, id, true, &job)) {
+    if (!jobs_read(q, id, true, &job)) {
         /* The history needs no quorum. */
         return finished_show(cli, q, id, o->raw) ? CLI_DONE : CLI_FAILED;
     }

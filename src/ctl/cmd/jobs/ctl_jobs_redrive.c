@@ -61,9 +61,9 @@ static enum cli_exit run_redrive(struct cli *cli)
         selection_print_count(cli, CB_OP_REDRIVE, 0);
         return CLI_DONE;
     }
-    return selection_act(cli, q, &s,
-                         (struct ctl_action){.op = CB_OP_REDRIVE, .origin = o->origin, .to = o->to},
-                         o->rate);
+    return selection_act(
+        cli, q, &s,
+        (struct ctl_action){.op = CB_OP_REDRIVE, .origin = o->origin, .batch.to = o->to}, o->rate);
 }
 
 static const struct cb_option redrive_flags[] = {

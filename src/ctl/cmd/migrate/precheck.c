@@ -120,7 +120,8 @@ static bool look_up(struct copies *c, const char *tube, uint64_t id)
     query.body_bytes = CB_JOB_SIZE_MAX;
     c->lookups++;
     return batch_read_stats(&c->batch, &m->old, id, 1) && batch_read_bodies(&c->batch, &m->old) &&
-           (c->batch.n == 0 || ctl_queue_jobs(&queue, &query, 1, compare, c)) &&
+           (c->batch.n == 0 ||
+            ctl_queue_grep(&queue, &query, &(struct ctl_filter){0}, 1, compare, c)) &&
            (!c->is_found ||
             CB_FAIL(&m->cli->error,
                     "job %" PRIu64 " of tube %s is both on %s and in the cluster. " AFTER_AN_EXPORT,

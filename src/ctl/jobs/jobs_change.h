@@ -1,0 +1,61 @@
+/* Changes jobs as they were seen, so that no operation applies twice or to other work.
+ *
+ * Owns:     nothing.
+ * Threads:  one; calls block.
+ * Errors:   one line in the queue's buffer, unless the result is true or JOBS_DONE. */
+#ifndef CB_CTL_JOBS_JOBS_CHANGE_H
+#define CB_CTL_JOBS_JOBS_CHANGE_H
+
+#include "common/base/cb_extras.h"
+#include "ctl/jobs/ctl_queue.h"
+
+/* Other clients' commands wait behind no more than these. */
+#define CTL_BATCH_MAX 1000
+
+/* To tell GONE from CHANGED takes a request for each job, so a batch can have CHANGED for both. */
+enum jobs_result { JOBS_UNKNOWN, JOBS_DONE, JOBS_CHANGED, JOBS_GONE };
+
+struct seen_job {
+    uint64_t id, revision;
+    uint32_t kicks, reserves;
+    uint64_t place; /* this and `tube` are for the order of a list */
+    uint32_t tube;
+    uint8_t op;    /* JOB_DELETE, JOB_BURY, JOB_KICK or REDRIVE */
+    uint8_t state; /* 0: any that the operation can change */
+    bool is_dead_letter;
+    uint8_t result; /* enum jobs_result */
+};
+
+struct jobs_change {
+    struct seen_job *jobs;
+    size_t n;
+    const char *tube; /* of all these jobs */
+    const char *to;   /* of a redrive; NULL: each job's origin, or else its own tube */
+    enum { JOBS_LISTED, JOBS_OPENED, JOBS_BY_ID } source;
+    bool force;             /* a single job may be reserved */
+    uint64_t policies_seen; /* 1 + their version at the first check; keep it between batches */
+};
+
+/* Returns whether the operation applies to the job without force. */
+bool jobs_can_change(enum cb_op op, const struct wire_job_row *job);
+struct seen_job jobs_seen(enum cb_op op, const struct wire_job_row *job);
+/* Changes at most CTL_BATCH_MAX jobs, and sets their results. */
+CB_MUST_USE bool jobs_change(struct ctl_queue *q, struct jobs_change *c);
+/* Changes a list of one. */
+enum jobs_result jobs_change_one(struct ctl_queue *q,
+                                 enum cb_op op,
+                                 const struct ctl_job *job,
+                                 struct jobs_change c);
+/* Changes the job as it is now, if it is in `state` or that is 0. */
+enum jobs_result jobs_change_id(
+    struct ctl_queue *q, enum cb_op op, uint64_t id, uint32_t state, struct jobs_change c);
+
+/* Sets `q->is_missing`. Through a proxy, times are whole seconds. */
+CB_MUST_USE bool jobs_read(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out);
+/* 0 seconds resume the tube. After a success, `*warning` is NULL or a line for the user. */
+CB_MUST_USE bool
+jobs_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning);
+/* Takes priority, delay, ttr and body from `job`, and sets its id and `q->is_lost`. */
+CB_MUST_USE bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *job);
+
+#endif

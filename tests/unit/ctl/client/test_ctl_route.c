@@ -1,0 +1,74 @@
+/* Proves the route for every combination of work, caller, known nodes and leader. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "ctl/client/ctl_route.h"
+
+/* The three columns: no node is known; only --proxy names the cluster; the nodes are selected.
+ * The five letters: no leader, an unreachable one, an old one, a migration, a current leader.
+ * N is the nodes, P a proxy, and w waiting. */
+/* clang-format off */
+static const char *const routes[CTL_WORK_OPERATION + 1][CTL_AS_NAMESPACE + 1][3] = {
+    [CTL_WORK_PUT] = {
+        [CTL_AS_ANYONE]    = {"PPPPP", "PPPPP", "PPPPP"},
+        [CTL_AS_OPERATOR]  = {"PPPPP", "PPPPP", "PPPPP"},
+        [CTL_AS_NAMESPACE] = {"PPPPP", "PPPPP", "PPPPP"},
+    },
+    [CTL_WORK_SHOW] = {
+        [CTL_AS_ANYONE]    = {"PPPPP", "PPPPP", "PPPPP"},
+        [CTL_AS_OPERATOR]  = {"PPPPP", "PPPPP", "PPPPP"},
+        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+    },
+    [CTL_WORK_PLAIN] = {
+        [CTL_AS_ANYONE]    = {"PPPPP", "PPPPP", "PPPPP"},
+        [CTL_AS_OPERATOR]  = {"PPPPP", "PPPPP", "wPPPN"},
+        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+    },
+    [CTL_WORK_FORCE] = {
+        [CTL_AS_ANYONE]    = {"PPPPP", "wPPPN", "wPPPN"},
+        [CTL_AS_OPERATOR]  = {"PPPPP", "wPPPN", "wPPPN"},
+        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+    },
+    [CTL_WORK_DASHBOARD] = {
+        [CTL_AS_ANYONE]    = {"PPPPP", "wwPPN", "wwPPN"},
+        [CTL_AS_OPERATOR]  = {"PPPPP", "wwPPN", "wwPPN"},
+        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+    },
+    [CTL_WORK_CLEAR] = {
+        [CTL_AS_ANYONE]    = {"PPPPP", "wwPNN", "wwPNN"},
+        [CTL_AS_OPERATOR]  = {"PPPPP", "wwPNN", "wwPNN"},
+        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+    },
+    [CTL_WORK_OPERATION] = {
+        [CTL_AS_ANYONE]    = {"PPPPP", "NNNNN", "NNNNN"},
+        [CTL_AS_OPERATOR]  = {"PPPPP", "NNNNN", "NNNNN"},
+        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+    },
+};
+/* clang-format on */
+
+static void every_combination_has_its_route(void **state)
+{
+    (void)state;
+    struct ctl_route_facts f;
+    for (f.work = 0; f.work <= CTL_WORK_OPERATION; f.work++) {
+        for (f.caller = 0; f.caller <= CTL_AS_NAMESPACE; f.caller++) {
+            for (f.nodes = 0; f.nodes <= CTL_NODES_SELECTED; f.nodes++) {
+                char chosen[CTL_LEADER_CURRENT + 2] = "";
+                for (f.leader = 0; f.leader <= CTL_LEADER_CURRENT; f.leader++) {
+                    chosen[f.leader] = "wNP"[ctl_route_choose(f)];
+                }
+                assert_string_equal(chosen, routes[f.work][f.caller][f.nodes]);
+            }
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_combination_has_its_route)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
