@@ -170,7 +170,8 @@ static unsigned environment_flags(enum store_env_mode mode)
            (cb_sync_is_enabled() ? 0U : MDB_NOSYNC);
 }
 
-static int open_environment(struct store_env *e, size_t map_size, enum store_env_mode mode)
+static int
+open_environment(struct store_env *e, const char *path, size_t map_size, enum store_env_mode mode)
 {
     int rc = mdb_env_create(&e->env);
     if (rc != 0) {
@@ -182,7 +183,7 @@ static int open_environment(struct store_env *e, size_t map_size, enum store_env
     (void)mdb_env_set_maxdbs(e->env, 2);
     (void)mdb_env_set_maxreaders(e->env, READERS_MAX);
     rc = mdb_env_set_mapsize(e->env, map_size);
-    rc = rc == 0 ? mdb_env_open(e->env, e->path, environment_flags(mode), 0600) : rc;
+    rc = rc == 0 ? mdb_env_open(e->env, path, environment_flags(mode), 0600) : rc;
     if (rc != 0) {
         mdb_env_close(e->env);
         e->env = NULL;
@@ -191,14 +192,14 @@ static int open_environment(struct store_env *e, size_t map_size, enum store_env
 }
 
 /* Where address space is limited (ulimit -v, some containers), a smaller map does as well. */
-static int open_with_fallback(struct store_env *e, enum store_env_mode mode)
+static int open_with_fallback(struct store_env *e, const char *path, enum store_env_mode mode)
 {
     size_t map_size = e->map_size;
     CB_ASSERT(map_size >= MAP_SIZE_MIN);
-    int rc = open_environment(e, map_size, mode);
+    int rc = open_environment(e, path, map_size, mode);
     while (rc == ENOMEM && map_size / 2 >= MAP_SIZE_FALLBACK_MIN) {
         map_size /= 2;
-        rc = open_environment(e, map_size, mode);
+        rc = open_environment(e, path, map_size, mode);
     }
     return rc;
 }
@@ -255,21 +256,21 @@ static int open_tables(struct store_env *e, enum store_env_mode mode)
 
 static int connect_first(struct store_env *e, enum store_env_mode mode)
 {
-    int rc = open_with_fallback(e, mode);
+    int rc = open_with_fallback(e, e->path, mode);
     rc = rc == 0 ? extend_file(e) : rc;
     return rc == 0 ? open_tables(e, mode) : rc;
 }
 
 /* The file is not extended: a full disk can refuse that, and it is as long as it was for the
  * environment that has just been closed. */
-int store_env_reconnect(struct store_env *e)
+int store_env_reconnect(struct store_env *e, const char *path)
 {
     if (e->env != NULL) {
         mdb_env_close(e->env);
         e->env = NULL;
     }
     int rc = store_locks_restore(&e->locks);
-    rc = rc == 0 ? open_with_fallback(e, STORE_ENV_FILLED) : rc;
+    rc = rc == 0 ? open_with_fallback(e, path, STORE_ENV_FILLED) : rc;
     return rc == 0 ? open_tables(e, STORE_ENV_FILLED) : rc;
 }
 

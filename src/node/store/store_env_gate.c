@@ -5,9 +5,11 @@
  * others. LMDB then gives the environment up: each further transaction is refused with MDB_PANIC,
  * and the state is that of the commit before. So whoever gets that opens the database anew, when
  * all others have left. Walks are over then: their transactions were of the old environment. */
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -62,6 +64,48 @@ void store_env_leave(struct store_env *e)
     must(pthread_mutex_unlock(&e->mu));
 }
 
+static bool is_deleted(const struct store_env *e)
+{
+    char file[PATH_MAX];
+    int fd = -1;
+    (void)snprintf(file, sizeof(file), "%s/data.mdb", e->path); /* it fitted at the open */
+    (void)mdb_env_get_fd(e->env, &fd);
+    return cb_file_is_deleted(file, fd);
+}
+
+static int reopen(struct store_env *e, const char *path)
+{
+    int rc = store_env_reconnect(e, path);
+    for (int tries = 1; rc > 0 && tries < REOPEN_TRIES; tries++) { /* above 0: an errno */
+        (void)usleep(REOPEN_PAUSE_US);
+        rc = store_env_reconnect(e, path);
+    }
+    return rc;
+}
+
+/* A deleted database may be the last copy of the jobs, and lasts only while it is open. LMDB needs
+ * a directory, so it gets a temporary one that links to a descriptor. Returns an LMDB code. */
+static int reopen_deleted(struct store_env *e)
+{
+    char dir[] = "/dev/shm/coolbeans.XXXXXX";
+    char target[32];
+    int fd = -1;
+    (void)mdb_env_get_fd(e->env, &fd);
+    fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    (void)snprintf(target, sizeof(target), "/proc/self/fd/%d", fd);
+    int dir_fd = fd >= 0 && mkdtemp(dir) != NULL ? open(dir, O_RDONLY | O_CLOEXEC) : -1;
+    if (dir_fd < 0 || symlinkat(target, dir_fd, "data.mdb") != 0) {
+        return errno; /* the process exits */
+    }
+    int rc = reopen(e, dir);
+    (void)unlinkat(dir_fd, "data.mdb", 0);
+    (void)unlinkat(dir_fd, "lock.mdb", 0);
+    (void)rmdir(dir);
+    (void)close(dir_fd);
+    (void)close(fd);
+    return rc;
+}
+
 /* With `mu` held. */
 static void replace(struct store_env *e)
 {
@@ -73,11 +117,7 @@ static void replace(struct store_env *e)
     {
         store_env_walk_end(it);
     }
-    int rc = store_env_reconnect(e);
-    for (int tries = 1; rc > 0 && tries < REOPEN_TRIES; tries++) { /* above 0: an errno */
-        (void)usleep(REOPEN_PAUSE_US);
-        rc = store_env_reconnect(e);
-    }
+    int rc = is_deleted(e) ? reopen_deleted(e) : reopen(e, e->path);
     if (rc != 0) {
         cb_die("%s: cannot open the database again: %s: %s, then start the node again", e->path,
                mdb_strerror(rc), cb_errno_advice(rc));
@@ -98,15 +138,6 @@ static bool has_spare_descriptors(const char *path)
         (void)close(fds[i]);
     }
     return n == SPARE_DESCRIPTORS;
-}
-
-static bool is_deleted(const struct store_env *e)
-{
-    char file[PATH_MAX];
-    int fd = -1;
-    (void)snprintf(file, sizeof(file), "%s/data.mdb", e->path); /* it fitted at the open */
-    (void)mdb_env_get_fd(e->env, &fd);
-    return cb_file_is_deleted(file, fd);
 }
 
 bool store_env_is_deleted(struct store_env *e)

@@ -36,7 +36,7 @@ struct store_env {
 
 /* Closes LMDB's environment and opens it again, without using disk space. Returns an LMDB code.
  * After a failure, it can be called again. */
-int store_env_reconnect(struct store_env *e);
+int store_env_reconnect(struct store_env *e, const char *path);
 
 /* ---- store_env_gate.c ---- */
 

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -138,6 +139,28 @@ static void test_full_disk_at_the_root_page_is_waited_out(void **state)
     rig_assert_contents(&r, "a=1;b=2;");
     rig_fini(&r);
     cb_buf_fini(&out);
+}
+
+static void test_a_deleted_database_outlasts_a_refused_meta_page(void **state)
+{
+    (void)state;
+    struct rig r;
+    char file[2 * PATH_MAX];
+    rig_init(&r, false);
+    rig_open(&r);
+    rig_put(&r, 1, "a", "1");
+    rig_wait(&r, 1);
+    (void)snprintf(file, sizeof(file), "%s/db/data.mdb", r.dir);
+    assert_int_equal(unlink(file), 0);
+    atomic_store(&root_error, ENOSPC);
+    rig_put(&r, 2, "b", "2");
+    wait_until_full(&r);
+    rig_assert_contents(&r, "a=1;");
+    atomic_store(&root_error, 0);
+    rig_wait(&r, 2);
+    rig_assert_contents(&r, "a=1;b=2;");
+    assert_int_not_equal(access(file, F_OK), 0);
+    rig_fini(&r);
 }
 
 struct reading {
@@ -446,6 +469,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_full_disk_is_waited_out),
         cmocka_unit_test(test_full_disk_at_the_root_page_is_waited_out),
+        cmocka_unit_test(test_a_deleted_database_outlasts_a_refused_meta_page),
         cmocka_unit_test(test_readers_beside_refusals_of_the_root_page),
         cmocka_unit_test(test_a_write_that_is_cut_short_by_a_full_disk_is_waited_out),
         cmocka_unit_test(test_close_does_not_wait_for_room),
