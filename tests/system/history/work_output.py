@@ -86,6 +86,16 @@ def dropped_output_fails_one_attempt(options):
                 client.delete(other)
 
 
+def a_file_is_synced_before_the_delete(options):
+    failing = "strace", "-fqq", "-o/dev/null", "-etrace=fdatasync", "-einject=fdatasync:error=EIO:when=2"
+    with cluster(options, "sync") as (c, client):
+        with working(c, "cat", prefix=(*failing, *redirected(">saved"))) as process:
+            client.put(b"synced")
+            job = client.put(b"not synced")
+            equal(process.wait(30), 1, "the exit status")
+        equal((deleted(client), client.stats_job(job)["releases"]), (1, 1), "the deleted jobs and failed attempts")
+
+
 def a_background_writer_keeps_no_job(options):
     script = "echo result; timeout 60 yes & echo $! >>started"
     with cluster(options, "writer") as (c, client), working(c, script, prefix=redirected(">/dev/null")):
@@ -123,4 +133,4 @@ def lines_stay_whole_in_a_shared_pipe(options):
 if __name__ == "__main__":
     testing.main([a_slow_reader_loses_nothing, a_second_stop_does_not_wait_for_the_reader,
                   a_write_resumes_where_it_failed, dropped_output_fails_one_attempt, a_background_writer_keeps_no_job,
-                  a_log_fails_no_job, lines_stay_whole_in_a_shared_pipe])
+                  a_log_fails_no_job, lines_stay_whole_in_a_shared_pipe, a_file_is_synced_before_the_delete])

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/cb_buf.h"
@@ -15,6 +16,8 @@
 #include "common/sys/cb_clock.h"
 
 #define FULL_BYTES (16 * CB_MIB)
+/* Limits the output of other jobs that a job waits for before a file is synced. */
+#define UNSYNCED_MAX (4 * CB_MIB)
 /* Standard error counts as blocked, and standard output as stalled, while a piece takes longer. */
 #define BLOCKED_NS (2 * CB_NS_PER_S)
 #define STALLED_NS (100 * CB_NS_PER_MS)
@@ -27,7 +30,9 @@ static pthread_cond_t has_progress = PTHREAD_COND_INITIALIZER;
 static struct stream {
     int fd;
     struct cb_buf unwritten;
+    bool is_file;
     uint64_t n_received, n_written;
+    uint64_t n_unsynced;       /* written after those; only its thread uses this */
     uint64_t writing_since_ns; /* 0: it is not in a write */
     size_t n_dropped;          /* only for standard error */
     enum work_stream state;    /* only for standard output, as is `error` */
@@ -58,13 +63,13 @@ void work_output_write_now(int fd, struct cb_span bytes)
 }
 
 /* Records and logs the result of a write to standard output. Returns the new state. */
-static enum work_stream note_write(size_t n_written, int error)
+static enum work_stream note_write(uint64_t n_written, int error, bool is_final)
 {
     pthread_mutex_lock(&lock);
     enum work_stream was = out->state;
-    enum work_stream now = was == WORK_STREAM_CLOSED || error == EPIPE ? WORK_STREAM_CLOSED
-                           : error != 0                                ? WORK_STREAM_FAILING
-                                                                       : WORK_STREAM_OK;
+    enum work_stream now = was == WORK_STREAM_CLOSED || is_final ? WORK_STREAM_CLOSED
+                           : error != 0                          ? WORK_STREAM_FAILING
+                                                                 : WORK_STREAM_OK;
     out->state = now;
     out->error = error != 0 ? error : out->error;
     out->n_written += n_written;
@@ -79,14 +84,30 @@ static enum work_stream note_write(size_t n_written, int error)
     return now;
 }
 
-static void write_piece(const struct stream *s, struct cb_span rest)
+/* Bytes of a file count as written only once they would survive a power cut. A failed sync is not
+ * retried, because the kernel may have dropped the pages. Returns the new state. */
+static enum work_stream write_output(struct cb_span *rest, bool is_last)
 {
-    for (;;) {
-        size_t len = rest.len;
-        int error = write_all(s->fd, &rest);
-        if (s == err || note_write(len - rest.len, error) != WORK_STREAM_FAILING) {
-            return;
-        }
+    size_t len = rest->len;
+    int error = write_all(out->fd, rest);
+    uint64_t n = out->n_unsynced += len - rest->len;
+    if (out->is_file && error == 0 && !is_last && n < UNSYNCED_MAX) {
+        return note_write(0, 0, false);
+    }
+    if (out->is_file && n > 0 && fdatasync(out->fd) != 0 && errno != EINVAL) {
+        return note_write(0, errno, true);
+    }
+    out->n_unsynced = 0;
+    return note_write(n, error, error == EPIPE);
+}
+
+static void write_piece(const struct stream *s, struct cb_span rest, bool is_last)
+{
+    if (s == err) {
+        work_output_write_now(s->fd, rest);
+        return;
+    }
+    while (write_output(&rest, is_last) == WORK_STREAM_FAILING) {
         (void)poll(NULL, 0, RETRY_MS);
     }
 }
@@ -108,6 +129,7 @@ static void *run(void *stream)
         memcpy(piece, cb_buf_span(&s->unwritten).ptr, len);
         const uint8_t *line_end = memrchr(piece, '\n', len);
         len = line_end != NULL ? (size_t)(line_end - piece) + 1 : len;
+        bool is_last = len == cb_buf_len(&s->unwritten);
         s->n_dropped = 0;
         s->writing_since_ns = cb_clock_boottime_ns(cb_clock_system());
         pthread_mutex_unlock(&lock);
@@ -115,7 +137,7 @@ static void *run(void *stream)
             work_output_log("dropped %zu bytes of standard error, because its reader was blocked",
                             n_dropped);
         }
-        write_piece(s, cb_span(piece, len));
+        write_piece(s, cb_span(piece, len), is_last);
         pthread_mutex_lock(&lock);
         s->writing_since_ns = 0;
         cb_buf_consume(&s->unwritten, len);
@@ -126,6 +148,8 @@ static void *run(void *stream)
 
 int work_output_start(void)
 {
+    struct stat st;
+    out->is_file = fstat(out->fd, &st) == 0 && S_ISREG(st.st_mode);
     int error = 0;
     for (size_t i = 0; i < 2 && error == 0; i++) {
         pthread_t thread;
