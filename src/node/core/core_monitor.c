@@ -77,6 +77,16 @@ void core_monitor_timer_fired(struct core *c)
     c->env.set_timer(c->env.data, CORE_TIMER_SPACE, core_now(c) + CORE_SPACE_NS);
 }
 
+static bool has_voter_with_deleted_files(const struct health_table *t)
+{
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        if (row->progress.role == REPLICA_VOTER && row->report.has_deleted_files) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void core_describe_problem(const struct core *c, struct cb_buf *out)
 {
     const char *full = "the cluster is full, and puts fail with OUT_OF_MEMORY";
@@ -93,6 +103,10 @@ void core_describe_problem(const struct core *c, struct cb_buf *out)
     } else if (is_short && lacks_memory[0] != '\0') {
         cb_buf_printf(out, "%s: %s has no memory for more jobs; delete jobs or give it more memory",
                       full, lacks_memory);
+    } else if (is_short && has_voter_with_deleted_files(&c->health)) {
+        cb_buf_append_str(out,
+                          "puts fail with OUT_OF_MEMORY: too few members have both their files "
+                          "and free disk space; take a backup now, and stop no member");
     } else if (is_short) {
         cb_buf_printf(
             out, "%s: too few members have --reserve-space free; delete jobs or free disk space",

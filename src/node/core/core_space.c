@@ -3,6 +3,7 @@
  * Disk: entries need a quorum, so a quorum must have --reserve-space free. A member that is silent
  * or stores no entries offers no space, but that alone refuses nothing. While members that have not
  * reported in this term could decide it either way, the log's last decision stands.
+ * A member whose files were deleted counts as full, because its copy ends with its process.
  *
  * Memory: a member that runs out is killed, so the smallest voter sets the limit. It does so
  * also while it is down, because it must load the whole state when it returns.
@@ -121,7 +122,7 @@ void core_space_decide(struct core *c)
             continue;
         }
         evaluate(c, row, queue);
-        low += row->space.free < row->space.wanted;
+        low += row->space.free < row->space.wanted || row->report.has_deleted_files;
         with_space += health_verdict(t, row).can_store;
     }
     const struct jsm_memory state = core_state_memory(c);

@@ -157,7 +157,7 @@ struct health_verdict health_verdict(const struct health_table *t, const struct 
     return (struct health_verdict){
         .is_healthy = can_lead && !has_deleted_files(row, NULL) && !is_degraded(t, row, NULL),
         /* A member that proxies cannot reach still stores entries. */
-        .can_store = row->space.is_known && !is_low(row) &&
+        .can_store = row->space.is_known && !is_low(row) && !row->report.has_deleted_files &&
                      t->now_ns - row->space.stored_ns < NOT_STORING_NS,
         .can_lead = can_lead,
     };

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""A node whose files are deleted under it is unhealthy, keeps serving, and can be backed up."""
+"""A node whose files are deleted under it is unhealthy, keeps serving, and can be backed up. Puts need a majority
+that has its files."""
 
 import shutil
 from pathlib import Path
@@ -51,6 +52,9 @@ def all_members_lose_files(options):
         wait_unhealthy(c)
         delete(c.data["n1"])
         wait_unhealthy(c, "n1")
+        use_up_the_log_files(client)
+        jobs[client.put(b"after")] = b"after"
+        finished = client.put(b"finished")
         delete(c.data["n2"] / "state/db")
         for path in list(c.data["n3"].glob("raft/*")):
             delete(path)
@@ -60,11 +64,12 @@ def all_members_lose_files(options):
               ["n1", "n2", "n3"], "the members for which doctor advises a backup")
         c.tool("can-stop", "n1", c.via_nodes, code=1)
 
-        use_up_the_log_files(client)
         c.tool("compact", "n2", c.via_nodes, code=1)
         if c.leader() != "n1":
             c.tool("transfer-leader", "n1", "--force", c.via_nodes)
-        jobs[client.put(b"after")] = b"after"
+        client.ask(b"put 0 0 60 1\r\nx", "OUT_OF_MEMORY")
+        client.reserve_job(finished)
+        client.delete(finished)
         c.wait_caught_up("n1", "n2", "n3")
         for name in "n1", "n2", "n3":
             until(f"the readiness of {name}", PATIENCE_S, lambda: c.get(name, "/readyz")[0] == 200)
@@ -77,18 +82,21 @@ def all_members_lose_files(options):
 
 
 def a_moved_directory_stays_complete(options):
-    with Cluster(options, "moved", nodes=1, http=True, proxy_args=LARGE) as c:
+    with Cluster(options, "moved", http=True, proxy_args=LARGE) as c:
         data = c.data["n1"]
         with c.client() as client:
             data.rename(c.dir / "moved")
             wait_unhealthy(c, "n1")
             use_up_the_log_files(client)
             job = client.put(b"meanwhile")
+        c.wait_caught_up("n1")
         c.kill("n1")
         (c.dir / "moved").rename(data)
         (leftover := data / "raft/.new-open-999").touch()
         c.start("n1")
         wait_unhealthy(c)
+        equal(c.counter("n1", "installs"), 0, "state transfers")
+        c.tool("transfer-leader", "n1", "--force", c.via_nodes)
         with c.client() as client:
             equal(client.peek(job), (job, b"meanwhile"), "the job")
         check(not leftover.exists(), "the start has kept an unfinished log file")
