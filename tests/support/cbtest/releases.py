@@ -14,7 +14,8 @@ import subprocess
 from cbtest import ROOT, testing
 
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "29a3497", "4865a57", "2f245bae", "2a020ae0", "42e8bb6f"  # 0.1.0 to 0.5.0
-LAST = FIFTH
+SIXTH = "b500893e"
+LAST = SIXTH
 GIT = ["git", "-C", ROOT, "-c", "safe.directory=*"]
 PROGRAMS = ("coolbeans-node", "coolbeans-proxy", "coolbeans")
 # The last -O wins. The tests need an old release's behaviour, not its speed, and this halves the build time.

@@ -39,7 +39,7 @@ class Node(grpc.GenericRpcHandler):
         return answer and grpc.unary_unary_rpc_method_handler(answer)
 
     def status(self, _request, context):
-        time.sleep(self.delay_s)
+        time.sleep(self.delay_s)  # stands in for a long round trip
         if self.failure:
             context.abort(grpc.StatusCode.UNAVAILABLE, self.failure)
         v = self.values
