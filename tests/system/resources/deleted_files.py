@@ -67,7 +67,7 @@ def all_members_lose_files(options):
         c.tool("compact", "n2", c.via_nodes, code=1)
         if c.leader() != "n1":
             c.tool("transfer-leader", "n1", "--force", c.via_nodes)
-        client.ask(b"put 0 0 60 1\r\nx", "OUT_OF_MEMORY")
+        client.ask("put 0 0 60 1\r\nx", "OUT_OF_MEMORY")
         client.reserve_job(finished)
         client.delete(finished)
         c.wait_caught_up("n1", "n2", "n3")
@@ -95,7 +95,7 @@ def a_moved_directory_stays_complete(options):
         (leftover := data / "raft/.new-open-999").touch()
         c.start("n1")
         wait_unhealthy(c)
-        equal(c.counter("n1", "installs"), 0, "state transfers")
+        equal(c.lines("n1", "raft.install"), [], "state transfers")
         c.tool("transfer-leader", "n1", "--force", c.via_nodes)
         with c.client() as client:
             equal(client.peek(job), (job, b"meanwhile"), "the job")
