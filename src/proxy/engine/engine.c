@@ -18,6 +18,7 @@ engine_create(const struct engine_config *config, const struct engine_ops *ops, 
     e->jobs_check_ns = ENGINE_NEVER;
     cb_list_init(&e->clients);
     cb_list_init(&e->blocked);
+    cb_list_init(&e->yielding);
     cb_list_init(&e->entering);
     cb_list_init(&e->lingering);
     return e;

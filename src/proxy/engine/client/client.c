@@ -43,6 +43,16 @@ void client_finish(struct engine_client *c)
 
 /* ---- input ---- */
 
+/* A session is one queue, so a client that pipelines would delay all others. A worker's few
+ * commands, such as a delete and a reserve, are no pipeline. */
+static bool must_yield(const struct engine_client *c)
+{
+    enum { WORKER_REQUESTS = 4 };
+    const struct engine *e = c->engine;
+    return c->n_in[SLOT_REQUESTED] >= (c->conn.role == SESSION_WORKER ? WORKER_REQUESTS : 1) &&
+           session_pipeline_room(e->session) <= e->kept_room;
+}
+
 static bool can_take(struct engine_client *c)
 {
     struct engine *e = c->engine;
@@ -56,11 +66,12 @@ static bool can_take(struct engine_client *c)
         c->n_slots >= CB_CLIENT_PIPELINE_MAX) {
         return false;
     }
-    if (session_has_room(e->session)) {
+    bool has_room = session_has_room(e->session);
+    if (has_room && !must_yield(c)) {
         return true;
     }
     if (!cb_list_is_linked(&c->blocked)) {
-        cb_list_push_back(&e->blocked, &c->blocked);
+        cb_list_push_back(has_room ? &e->yielding : &e->blocked, &c->blocked);
     }
     return false;
 }

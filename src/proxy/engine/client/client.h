@@ -108,7 +108,7 @@ struct engine_client {
     enum client_state state;
     struct cb_list waiting; /* in the list of those that are ENTERING, or LINGERING */
     uint64_t waits_until_ns;
-    struct cb_list blocked; /* in the list of those for which the session has no room */
+    struct cb_list blocked; /* in engine.blocked or engine.yielding */
     bool has_eof;
     bool is_half_closed; /* a request has ended its waits */
     bool is_paused;      /* the socket's owner was asked not to read */
@@ -150,6 +150,8 @@ struct engine {
     uint32_t restored_layout;
 
     struct cb_list clients, blocked, entering, lingering;
+    struct cb_list yielding; /* clients that pipeline, and wait for their turn */
+    uint64_t kept_room; /* of session_pipeline_room: what the current turn leaves to the next */
     uint32_t n_clients;
     uint64_t linger_poll_ns, jobs_check_ns, sweep_ns;
     struct engine_namespace *namespaces;

@@ -30,6 +30,7 @@ struct session_stream {
     uint32_t window;        /* unconfirmed messages that the leader allows; 0: it has set none */
     uint64_t probe_seq;     /* the message whose confirmation renews the lease; 0: none */
     uint64_t probe_ns;
+    uint64_t round_trip_ns;      /* the shortest time until such a confirmation; 0: unknown */
     uint64_t progress_ns;        /* when data last moved */
     uint64_t next_request;       /* the next one to be sent */
     uint64_t resend_end;         /* the last request that existed when the stream attached */

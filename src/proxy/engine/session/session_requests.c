@@ -1,6 +1,11 @@
 /* Numbered requests and their results. */
 #include "proxy/engine/session/session_internal.h"
 
+/* So much keeps the leader busy, for each message of its window or part of the round trip. */
+#define PIPELINE_BYTES (128 * CB_KIB)
+#define PIPELINE_REQUESTS 4
+#define PIPELINE_PART_NS (2 * CB_NS_PER_MS)
+
 struct early_delete {
     uint64_t request, job;
 };
@@ -111,6 +116,17 @@ bool session_has_room(const struct session *s)
 {
     return s->queue.len < CB_PROXY_IN_FLIGHT_MAX && s->queue.bytes < CB_PROXY_IN_FLIGHT_BYTES_MAX &&
            s->reads.by_id.len < CB_PROXY_IN_FLIGHT_MAX;
+}
+
+/* In an outage commands are still read, so that the close of a client behind them is noticed. */
+uint64_t session_pipeline_room(const struct session *s)
+{
+    if (s->state != SESSION_SERVING) {
+        return UINT64_MAX;
+    }
+    uint64_t n = cb_max(cb_max(s->stream.window, 2), s->stream.round_trip_ns / PIPELINE_PART_NS);
+    return cb_max(cb_excess(n * PIPELINE_BYTES, s->queue.bytes),
+                  s->queue.len < n * PIPELINE_REQUESTS);
 }
 
 bool session_is_idle(const struct session *s)

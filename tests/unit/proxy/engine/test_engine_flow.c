@@ -1,6 +1,10 @@
 /* Proves that a proxy sends only the requests that the leader has memory for, and that it keeps its
- * session while it waits. */
+ * session while it waits. Clients that pipeline yield to the others, and take turns. */
 #include "unit/proxy/engine/engine_rig.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 /* A put of "hello", as queue.proto counts it. */
 #define PUT_BYTES (64 + 5)
@@ -104,6 +108,49 @@ static void an_older_leader_sets_no_limit(void **state)
     assert_int_equal(r.backlog.next, 0);
 }
 
+/* Sends all requests, and counts them by connection. Returns the number of the last. */
+static uint64_t send_all(unsigned *sent)
+{
+    uint64_t last = 0;
+    do {
+        rig_deliver(&r, r.last_seq, 0);
+    } while (sends_a_message());
+    cb_buf_append(&r.trace, "", 1);
+    for (char *at = strchr((const char *)cb_buf_span(&r.trace).ptr, '#'); at != NULL;
+         at = strchr(at, '#')) {
+        last = strtoull(at + 1, &at, 10);
+        sent[strtoul(at + strlen(" c"), NULL, 10)]++;
+    }
+    rig_forget_trace(&r);
+    return last;
+}
+
+static void pipelines_yield_and_take_turns(void **state)
+{
+    (void)state;
+    char put[1100];
+    unsigned first[4] = {0};
+    unsigned later[4] = {0};
+    (void)snprintf(put, sizeof(put), "put 0 0 60 1000\r\n%01000d\r\n", 0);
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    for (int client = 0; client < 3; client++) {
+        rig_connect(&r, client);
+        for (int i = 0; i < (client < 2 ? 1000 : 1); i++) {
+            rig_write(&r, client, put);
+        }
+    }
+    rig_deliver(&r, r.last_seq, 0);
+    uint64_t last = send_all(first);
+    assert_true(first[3] > 0);
+    assert_in_range(last, 100, 300);
+    for (int round = 0; round < 3; round++) {
+        rig_deliver(&r, r.last_seq, last);
+        last = send_all(later);
+    }
+    assert_true(later[1] > 200);
+    assert_in_range(later[2], later[1] - 60, later[1] + 60);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -114,6 +161,7 @@ int main(void)
         TEST(a_report_of_moving_bytes_keeps_the_limit),
         TEST(a_blocked_resend_is_reported_once),
         TEST(an_older_leader_sets_no_limit),
+        cmocka_unit_test_teardown(pipelines_yield_and_take_turns, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
