@@ -654,6 +654,9 @@ void lockstep_generate(struct lockstep_log *log,
     struct lockstep_entry e = {.index = last + 1 + (percent(rng, 5) ? below(rng, 5) : 0)};
     e.index += percent(rng, 2) ? CB_CHECKPOINT_ENTRIES : 0; /* there may be a checkpoint anywhere */
     e.entry.stamp_ns = pick_stamp(rng, profile, m);
+    if (m->level >= JSM_LEVEL_ALLOWANCE && percent(rng, 50)) {
+        e.entry.allowance = (struct jsm_allowance){true, (uint16_t)below(rng, 4)};
+    }
     e.entry.n_items = make_items(rng, profile, m, items);
     e.items = cb_memdup(items, e.entry.n_items * sizeof *items);
     e.numbered = cb_malloc((e.entry.n_items + 1) * sizeof *items);

@@ -18,7 +18,8 @@ void lockstep_print(const struct lockstep_entry *e)
     static const char *const kinds[] = {
         "",      "OPEN",  "EXPIRE", "RESUME",    "ATTACHED", "ACK",  "COUNTS",  "REQUEST", "LIMITS",
         "SPACE", "CLOCK", "LEVEL",  "OPERATION", "DETACHED", "CONN", "OVERDUE", "QUOTAS"};
-    printf("entry %" PRIu64 " stamp %" PRIu64 "\n", e->index, e->entry.stamp_ns);
+    printf("entry %" PRIu64 " stamp %" PRIu64 " allowance %d\n", e->index, e->entry.stamp_ns,
+           e->entry.allowance.is_set ? e->entry.allowance.steps : -1);
     for (uint32_t i = 0; i < e->entry.n_items && i < 400; i++) {
         const struct jsm_item *it = &e->numbered[i];
         const struct cb_command *q = &it->command;

@@ -149,7 +149,7 @@ static void earlier(struct event *first, uint64_t at, enum event_kind kind, uint
     }
 }
 
-static struct event next_event(const struct model *m)
+static struct event next_event(const struct model *m, uint32_t allowance)
 {
     struct event e = {.at = JSM_NEVER};
     for (uint32_t i = 0; i < m->n_tubes; i++) {
@@ -162,7 +162,7 @@ static struct event next_event(const struct model *m)
     }
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j->state == CB_STATE_DELAYED) {
+        if (j->state == CB_STATE_DELAYED && j->tube->ended_delays < allowance) {
             earlier(&e, j->deadline, DELAY_END, j->id, j);
         }
         if (j->state == CB_STATE_RESERVED && !j->holder->session->suspended &&
@@ -206,6 +206,7 @@ static void happen(struct model *m, struct event e)
         model_run_standby(m, e.what);
         break;
     case DELAY_END:
+        j->tube->ended_delays++;
         model_group_leave_state(m, j);
         model_make_ready(m, j);
         break;
@@ -231,13 +232,16 @@ uint64_t model_next_due_ns(const struct model *m)
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         more = more || m->tubes[i]->unmatched || m->tubes[i]->groups.pause_steps > 0;
     }
-    return more ? m->now : next_event(m).at;
+    return more ? m->now : next_event(m, UINT32_MAX).at;
 }
 
 static void run_due(struct model *m)
 {
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        m->tubes[i]->ended_delays = 0;
+    }
     while (m->steps > 0) {
-        struct event e = next_event(m);
+        struct event e = next_event(m, m->allowance);
         if (e.at > m->now ||
             ((e.kind == WAIT_END || e.kind == DEADLINE_NEAR) && model_must_queue(m, e.what))) {
             return;
@@ -326,6 +330,7 @@ void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry)
     if (entry->n_items > 0 && entry->items[0].kind == JSM_ITEM_RESUME) {
         suspend_all(m);
     }
+    m->allowance = entry->allowance.is_set ? entry->allowance.steps : UINT32_MAX;
     m->steps = m->steps_max - m->steps_max / 2;
     model_go_on(m);
     m->steps += m->steps_max / 2;

@@ -117,6 +117,7 @@ struct model_tube {
     uint64_t pause_end;
     bool is_pause_kept;
     bool unmatched;
+    uint32_t ended_delays;        /* in this entry */
     struct model_bucket *buckets; /* recent grants under a rate, oldest first */
     uint32_t n_buckets;
     uint64_t bucket_opened;
@@ -216,6 +217,7 @@ struct model {
     struct jsm_limits bounds;
     struct jsm_lowered_limits quotas;
     uint32_t steps;                  /* left of this entry's */
+    uint32_t allowance;              /* of this entry: for each tube's delays, and for settling */
     struct model_release **releases; /* oldest first */
     struct model_settling *settling; /* oldest first */
     uint32_t n_releases, n_settling, n_unsettled;

@@ -74,10 +74,11 @@ static struct model_job *next_released(const struct model *m, uint64_t bulk)
 void model_settle_some(struct model *m)
 {
     struct model_job *j;
-    for (; m->steps > 0 && (j = next_kicked(m, NULL, 0)) != NULL; m->steps--) {
+    uint32_t left = m->allowance;
+    for (; m->steps > 0 && left > 0 && (j = next_kicked(m, NULL, 0)) != NULL; m->steps--, left--) {
         model_settle(m, j);
     }
-    for (; m->steps > 0 && m->n_settling > 0; m->steps--) {
+    for (; m->steps > 0 && left > 0 && m->n_settling > 0; m->steps--, left--) {
         j = next_released(m, m->settling[0].bulk);
         model_settle(m, j);
         if (j == NULL && --m->settling[0].records == 0) {

@@ -122,8 +122,12 @@ struct sim_node {
     uint64_t led_term; /* as the core last said; 0: it knows no leader yet */
     char led_by[32];
     uint64_t leader_id;
-    uint64_t commit_index;            /* the highest of this process */
-    uint64_t steps;                   /* sim_check.c, look_for_moments */
+    uint64_t commit_index; /* the highest of this process */
+    uint64_t steps;        /* sim_check.c, look_for_moments */
+    struct sim_flood {
+        uint64_t changes, state_digest, term, stamp_ns; /* after the previous entry */
+        uint64_t stalled_ns; /* for how long background work has had no allowance */
+    } flood;
     struct replica_counters counters; /* of earlier processes */
     struct proposer_counters proposer_counters;
 };
@@ -662,5 +666,13 @@ void sim_check_start(struct sim *s);
 void sim_check_node(struct sim_node *n);
 bool sim_has_converged(struct sim *s);
 void sim_check_end(struct sim *s);
+
+/* ---- sim_flood.c ---- */
+
+/* Returns core_config.changes_max. */
+uint32_t sim_flood_changes_max(const struct sim *s);
+void sim_flood_applied(struct sim_node *n,
+                       const struct replica_entry *e,
+                       const struct jsm *machine);
 
 #endif

@@ -226,8 +226,9 @@ static void look_for_split_vote(struct sim *s, uint64_t term)
 /* What takes several steps has just begun or gone on. */
 static void look_for_moments(struct sim_node *n, const struct replica_counters *c)
 {
-    uint64_t steps = c->installs + c->installs_sent +
-                     (c->snapshots + c->puts_held_for_store) / SNAPSHOTS_PER_MOMENT;
+    uint64_t steps =
+        c->installs + c->installs_sent +
+        (c->snapshots + c->puts_held_for_store + c->entries_deferred / 8) / SNAPSHOTS_PER_MOMENT;
     if (steps > n->steps) {
         sim_faults_halfway(n);
     }
@@ -260,6 +261,7 @@ void sim_check_node(struct sim_node *n)
     }
     if (v->role == REPLICA_LEADER) {
         s->counters.elections++;
+        s->counters.elections_while_deferring += replica_has_deferred(n->replica);
         sim_trace(s, "n%u leads term %" PRIu64, (unsigned)n->id, v->term);
         note_leader(s, v->term, n->id);
     }

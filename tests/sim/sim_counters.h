@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 /* The highest feature level of each release (docs/internals/formats.md), in ascending order. */
-#define SIM_RELEASED_LEVELS(F, arg) F(arg, 1) F(arg, 2) F(arg, 5) F(arg, 6)
+#define SIM_RELEASED_LEVELS(F, arg) F(arg, 1) F(arg, 2) F(arg, 5) F(arg, 6) F(arg, 7)
 
 #define SIM_LEVEL_COUNTERS(X, n)                                                                   \
     X(level_##n##_entries,                                                                         \
@@ -133,6 +133,9 @@
     X(schedule_orders, "checks of the order of two runs that were made up together")               \
     X(p28_checks, "checks of a schedule's runs against simulated time")                            \
     X(p28_with_wrong_clock, "those of them with a wrong wall clock")                               \
+    X(crashes_while_deferring, "crashes of a node that had deferred entries")                      \
+    X(elections_while_deferring, "elections that such a node won")                                 \
+    X(entries_without_allowance, "entries that left background work, and had no allowance")        \
     X(clock_steps, "steps of a wall clock")                                                        \
     X(clocks_told, "times a node told another the cluster's clock")                                \
     X(digests_told, "digests of its state that a node told another")                               \

@@ -319,6 +319,7 @@ static void watch(void *data, const struct replica_entry *e, const struct jsm *m
     bool is_first = e->index > sim_oracle_index(n->sim->oracle);
     sim_oracle_applied(n->sim->oracle, n->id, e->index, e->term, e->bytes, machine);
     sim_limits_applied(n, e->bytes, machine);
+    sim_flood_applied(n, e, machine);
     if (is_first) {
         sim_clock_stamped(n->sim, e->term, machine);
         sim_space_applied(n->sim, jsm_is_short_of_space(machine));
@@ -346,6 +347,7 @@ static void make_core(struct sim_node *n)
         .session_bytes = 4 * n->sim->options.queue_bytes, /* so small that sessions must borrow */
         .body_cache = n->sim->options.body_cache,
         .steps = n->sim->options.steps,
+        .changes_max = sim_flood_changes_max(n->sim),
         .bounds = &n->sim->options.bounds,
         .memory_limit = n->sim->options.has_small_memory ? SIM_SMALL_MEMORY : 0,
         .data_dir = n->dir,
@@ -498,6 +500,7 @@ void sim_node_boot(struct sim_node *n)
     n->is_started = false;
     n->turn_is_due = n->is_turn = false;
     n->installs = false;
+    n->flood = (struct sim_flood){0};
     n->commit_index = n->steps = n->members_mark = n->successor = 0;
     for (int i = 0; i < SIM_TIMER_COUNT; i++) {
         n->timers[i].at_ns = JSM_NEVER;
@@ -554,6 +557,7 @@ void sim_node_crash(struct sim_node *n)
     fake_node_enter(n->fake);
     keep_counters(n);
     fake_node_leave(n->fake);
+    n->sim->counters.crashes_while_deferring += n->is_started && replica_has_deferred(n->replica);
     n->sim->counters.installs_cut += n->installs;
     sim_streams_of_node_lost(n);
     if (n->sim->dying == n) {

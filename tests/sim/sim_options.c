@@ -200,6 +200,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
     o->draws_resets = cb_rng_chance(&rng, 1, 8);
     o->has_early_delete = cb_rng_chance(&rng, 1, 3);
     o->draws_lasting = cb_rng_chance(&rng, 2, 3);
+    o->changes_max = (uint32_t[]){0, 0, 8, 32}[cb_rng_below(&rng, 4)];
 }
 
 void sim_options_print(const struct sim_options *o)

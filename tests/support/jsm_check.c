@@ -62,7 +62,8 @@ static void check_pool(struct check *c, const struct cb_pool *p, uint64_t n_obje
 
 void check_timer(struct check *c, const struct jsm_timer *t)
 {
-    CHECK(c, (t->at_ns != JSM_NEVER) == check_heap_has(&c->m->due, &t->node));
+    const struct cb_heap *heap = t->kind == JSM_DUE_DELAY ? &c->m->delays : &c->m->due;
+    CHECK(c, (t->at_ns != JSM_NEVER) == check_heap_has(heap, &t->node));
     c->n_timers += t->at_ns != JSM_NEVER;
 }
 
@@ -320,8 +321,8 @@ static void check_tube(struct check *c, struct totals *all, const struct jsm_tub
     CHECK(c, seen->n_waiting == t->waiters.len);
     CHECK(c, (t->use == JSM_USE_CLIENTS) == (t->n_using + t->n_watching > 0));
     CHECK(c, t->use <= JSM_USE_JOBS || jsm_tube_n_jobs(t) == 0);
-    CHECK(c, t->timer.at_ns == cb_min(soonest != NULL ? soonest->deadline_ns : JSM_NEVER,
-                                      t->pause > 0 ? t->pause_until_ns : JSM_NEVER));
+    CHECK(c, t->delay_timer.at_ns == (soonest != NULL ? soonest->deadline_ns : JSM_NEVER));
+    CHECK(c, t->pause_timer.at_ns == (t->pause > 0 ? t->pause_until_ns : JSM_NEVER));
     check_jobs_of(c, all, t);
     check_row(c, &t->delayed, CB_STATE_DELAYED, NULL);
     check_row(c, &t->buried, CB_STATE_BURIED, NULL);
@@ -337,7 +338,8 @@ static void check_tube(struct check *c, struct totals *all, const struct jsm_tub
     check_heap(c, &t->ready);
     check_heap(c, &t->batches);
     check_heap(c, &t->waiters);
-    check_timer(c, &t->timer);
+    check_timer(c, &t->pause_timer);
+    check_timer(c, &t->delay_timer);
     check_stored(c, &t->stored, true);
     check_block(&c->memory.tubes, sizeof(*t) + t->name_len);
     if (c->scope == JSM_CHECK_ALL) {
@@ -376,8 +378,8 @@ static void check_totals(struct check *c, const struct totals *all)
 static void check_tables(struct check *c)
 {
     const struct jsm *m = c->m;
-    const struct cb_heap *heaps[] = {&m->due, &m->unmatched, &m->bulk_kicks, &m->bulk_requeues,
-                                     &m->finishing_requeues};
+    const struct cb_heap *heaps[] = {&m->due,        &m->delays,        &m->unmatched,
+                                     &m->bulk_kicks, &m->bulk_requeues, &m->finishing_requeues};
     const struct cb_map *maps[] = {&m->jobs, &m->tubes_by_name, &m->tubes_by_id, &m->sessions_by_id,
                                    &m->loading_bodies};
     for (size_t i = 0; i < sizeof(heaps) / sizeof(heaps[0]); i++) {
@@ -412,7 +414,7 @@ const char *jsm_check(const struct jsm *m, enum jsm_check_scope scope)
     check_totals(&c, &all);
     check_tables(&c);
     check_features(&c);
-    CHECK(&c, c.n_timers == m->due.len && c.n_dirty == m->n_dirty);
+    CHECK(&c, c.n_timers == m->due.len + m->delays.len && c.n_dirty == m->n_dirty);
     CHECK(&c, c.memory.jobs.bytes == m->memory.jobs.bytes);
     CHECK(&c, c.memory.tubes.bytes == m->memory.tubes.bytes);
     CHECK(&c, c.memory.connections.bytes == m->memory.connections.bytes);

@@ -139,6 +139,8 @@ void core_become_joiner(struct core *c, uint64_t id)
 
 void core_set_replica(struct core *c, struct replica *r)
 {
+    const struct budget_disk disk = core_disk(c);
+    core_flush_set_limit(c, &disk); /* a lone node replays its log before core_started */
     c->replica = r;
     core_level_follow(c);
 }
@@ -161,13 +163,16 @@ void core_turn(struct core *c)
     core_log_tell_pending_role(c);
     core_bodies_turn(c);
     core_flush_turn(c);
+    core_log_catch_up(c);
 }
 
 void core_before_sleep(struct core *c)
 {
     if (c->replica != NULL) {
+        replica_set_busy(c->replica, c->flushes.background >= 2 * core_flush_background_max(c));
         /* A follower whose store is behind slows its leader down by this (design D6). */
-        replica_hold_appends(c->replica, core_flush_is_behind(c));
+        replica_hold_appends(c->replica,
+                             core_flush_is_behind(c) || replica_has_deferred(c->replica));
     }
 }
 

@@ -102,7 +102,7 @@ void core_budget_check(struct core *c)
     const struct budget_extended_log extended =
         budget_extended_log(&disk, &c->memory, core_memory_free(c));
     replica_limit_extended_log(c->replica, extended.memory_bytes, extended.disk_bytes);
-    c->flushes.changes_max = budget_changes(&disk, &c->memory);
+    core_flush_set_limit(c, &disk);
     core_copy_check_space(c, budget_free(&disk));
     core_compact_check(c, &disk);
     core_bodies_expire(c);

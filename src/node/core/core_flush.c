@@ -9,6 +9,8 @@
 
 /* A smaller error in the wall-clock time of the last entry is not worth a commit. */
 #define REDATE_MIN_NS (2 * CB_NS_PER_S)
+/* Limits background work on a large host, because a flush blocks the event loop. */
+#define BACKGROUND_MAX 32768
 
 /* ---- load ---- */
 
@@ -66,6 +68,7 @@ void core_flush_applied(struct core *c, uint64_t index, uint64_t term, bool live
     m->index = index;
     m->term = term;
     m->stamp_ns = stamp_ns;
+    c->flushes.background += jsm_read_work(c->machine).background;
 }
 
 /* An entry or a state that arrives late is dated with the time of its arrival. On a quiet cluster
@@ -96,6 +99,17 @@ bool core_flush_is_behind(const struct core *c)
            jsm_news_count(c->machine) > c->flushes.changes_max;
 }
 
+void core_flush_set_limit(struct core *c, const struct budget_disk *disk)
+{
+    c->flushes.changes_max =
+        c->config.changes_max != 0 ? c->config.changes_max : budget_changes(disk, &c->memory);
+}
+
+uint64_t core_flush_background_max(const struct core *c)
+{
+    return cb_clamp(c->flushes.changes_max / 4, 1, BACKGROUND_MAX);
+}
+
 static void put_record(void *data, struct cb_span key, struct cb_span value)
 {
     store_batch_put(data, key, value);
@@ -124,7 +138,7 @@ static void commit(struct core *c)
     }
     s->is_committing = true;
     s->last_ns = cb_clock_monotonic_ns(c->env.clock);
-    s->since_ns = 0;
+    s->since_ns = s->background = 0;
     store_commit(c->store, batch, &s->committing);
     s->is_redated = false;
 }
@@ -135,7 +149,8 @@ static uint64_t due_ns(const struct core *c)
     const struct core_flushes *s = &c->flushes;
     if (s->is_redated || s->wanted > s->durable.index ||
         jsm_dirty_bytes(c->machine) >= CORE_FLUSH_BYTES ||
-        jsm_news_count(c->machine) > s->changes_max / 2) {
+        jsm_news_count(c->machine) > s->changes_max / 2 ||
+        s->background >= core_flush_background_max(c)) {
         return 0;
     }
     return jsm_has_news(c->machine) ? s->last_ns + CORE_FLUSH_NS : s->since_ns + CORE_FLUSH_REST_NS;
@@ -201,7 +216,7 @@ void core_flush_swapped(struct core *c)
     s->applied.wall_ns = cb_clock_wall_ns(c->env.clock);
     s->is_committing = false;
     s->is_suspended = false;
-    s->since_ns = 0;
+    s->since_ns = s->background = 0;
     core_digest_swapped(c);
     replica_durable(c->replica, s->durable.index);
 }

@@ -26,6 +26,7 @@ struct core_flushes {
     bool is_suspended; /* the machine is only a summary, until another member's state is loaded */
     bool is_redated;   /* applied.wall_ns was corrected since the last commit began */
     uint64_t changes_max; /* budget_changes */
+    uint64_t background;  /* as jsm_work, since the last commit began */
     uint64_t timer_ns;    /* of CORE_TIMER_FLUSH; 0: it is not set */
     uint64_t wanted;      /* index that must become durable soon */
     uint64_t last_ns;     /* CLOCK_MONOTONIC of the last commit */
@@ -161,6 +162,8 @@ void core_take_members(struct core *c, const uint64_t *ids, size_t count);
 void core_log_env(struct core *c, struct proposer_env *out);
 /* Tells the proposer of a role that came at a bad moment. */
 void core_log_tell_pending_role(struct core *c);
+/* Applies as many deferred entries as the store has capacity for. */
+void core_log_catch_up(struct core *c);
 
 /* ---- core_flush.c ---- */
 
@@ -173,6 +176,9 @@ void core_flush_applied(struct core *c, uint64_t index, uint64_t term, bool live
 /* Returns the bytes of changes that are applied and not yet durable in the store. */
 uint64_t core_flush_uncommitted(const struct core *c);
 bool core_flush_is_behind(const struct core *c);
+void core_flush_set_limit(struct core *c, const struct budget_disk *disk);
+/* Returns the background work that one commit may carry. */
+uint64_t core_flush_background_max(const struct core *c);
 /* Starts a flush as soon as none is under way. */
 void core_flush_want(struct core *c, uint64_t index);
 /* The store has another member's state now. */

@@ -5,6 +5,9 @@
 #include "common/sys/cb_trace.h"
 #include "node/core/core_internal.h"
 
+/* Limits how long deferred entries keep the event loop from heartbeats and votes. */
+#define CATCH_UP_NS (20 * CB_NS_PER_MS)
+
 static void on_apply(void *data, const struct replica_entry *e)
 {
     struct core *c = data;
@@ -33,6 +36,31 @@ static void on_apply(void *data, const struct replica_entry *e)
         c->watch(c->watch_data, e, c->machine);
     }
     proposer_applied(c->proposer, &header, e->live);
+}
+
+/* A leader that serves has limited its entries in must_wait, and clients wait for them. */
+static bool may_apply(void *data)
+{
+    const struct core *c = data;
+    return proposer_is_serving(c->proposer) || !core_flush_is_behind(c);
+}
+
+static bool can_catch_up(struct core *c)
+{
+    return c->replica != NULL && replica_has_deferred(c->replica) && may_apply(c);
+}
+
+void core_log_catch_up(struct core *c)
+{
+    if (!can_catch_up(c)) {
+        return;
+    }
+    uint64_t begun_ns = cb_clock_monotonic_ns(c->env.clock);
+    do {
+        replica_apply_deferred(c->replica);
+    } while (can_catch_up(c) && cb_clock_monotonic_ns(c->env.clock) - begun_ns < CATCH_UP_NS);
+    c->flushes.timer_ns = begun_ns; /* the next turn stores the changes, and continues */
+    c->env.set_timer(c->env.data, CORE_TIMER_FLUSH, begun_ns);
 }
 
 static void tell_role(struct core *c)
@@ -147,6 +175,7 @@ void core_replica_events(struct core *c, struct replica_events *out)
     *out = (struct replica_events){
         .data = c,
         .apply = on_apply,
+        .may_apply = may_apply,
         .role = on_role,
         .members = on_members,
         .stranger = on_stranger,
@@ -191,7 +220,15 @@ static bool must_wait(void *data)
     const struct core *c = data;
     uint64_t changes = core_flush_uncommitted(c) + proposer_bytes_in_flight(c->proposer);
     return c->is_stopped || core_flush_is_behind(c) || changes > c->memory.dirty ||
-           c->handover.reason != HANDOVER_NONE;
+           replica_has_deferred(c->replica) || c->handover.reason != HANDOVER_NONE;
+}
+
+/* An entry gets only a part of a commit's share, because a follower reports late that it is busy. */
+static uint64_t background_room(void *data)
+{
+    const struct core *c = data;
+    uint64_t max = core_flush_background_max(c);
+    return c->flushes.background >= max || replica_is_quorum_busy(c->replica) ? 0 : (max + 3) / 4;
 }
 
 static uint64_t unstored(void *data)
@@ -295,6 +332,7 @@ void core_log_env(struct core *c, struct proposer_env *out)
         .append = append,
         .confirm = confirm,
         .must_wait = must_wait,
+        .background_room = background_room,
         .unstored = unstored,
         .send = c->env.stream_send,
         .can_send = c->env.stream_can_send,

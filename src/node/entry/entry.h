@@ -1,7 +1,8 @@
 /* A log entry's bytes: what is replicated, and what a node of another version must still read.
  *
  *     u32 format version | u32 length | u64 checksum of what follows
- *     u64 stamp_ns | u64 term | u64 proposer | u64 batch | u32 item count
+ *     u64 stamp_ns | u64 term | u64 proposer | u64 batch | u16 item count
+ *     u16 the allowance plus 1, from JSM_LEVEL_ALLOWANCE on; 0 if it is not set
  *     items: u8 kind, then the kind's fields (varints, and bytes with a varint length)
  *
  * The length counts the whole entry; a log may pad it with zero bytes to a multiple of 8. The same
@@ -28,6 +29,7 @@ struct entry_header {
     uint64_t term;     /* the proposer's, when it proposed */
     uint64_t proposer; /* node id */
     uint64_t batch;    /* rises with each proposal of a term, from an arbitrary start */
+    struct jsm_allowance allowance;
 };
 
 #endif

@@ -120,7 +120,8 @@ struct cb_span entry_builder_finish(struct entry_builder *b, const struct entry_
     cb_store_le(p + 24, h->term, 8);
     cb_store_le(p + 32, h->proposer, 8);
     cb_store_le(p + 40, h->batch, 8);
-    cb_store_le(p + 48, b->n_items, 4);
+    cb_store_le(p + 48, b->n_items, 2);
+    cb_store_le(p + 50, h->allowance.is_set ? h->allowance.steps + 1u : 0, 2);
     /* The length seeds the checksum, so that a damaged one is found too. */
     cb_store_le(p + 8, cb_hash_seeded(p + PREFIX_SIZE, len - PREFIX_SIZE, len), 8);
     return cb_span(p, len);

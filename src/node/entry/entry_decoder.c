@@ -3,6 +3,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 
 #define PREFIX_SIZE 16u
@@ -186,7 +187,10 @@ enum entry_result entry_decode(struct entry_decoder *d,
     header->term = cb_get_u64(&r);
     header->proposer = cb_get_u64(&r);
     header->batch = cb_get_u64(&r);
-    uint32_t n = cb_get_u32(&r);
+    uint32_t word = cb_get_u32(&r);
+    uint32_t n = word & UINT16_MAX;
+    uint32_t allowance = word >> 16;
+    header->allowance = (struct jsm_allowance){allowance > 0, (uint16_t)cb_excess(allowance, 1)};
     if (n > CB_ENTRY_COMMANDS_MAX) {
         return ENTRY_MALFORMED;
     }
@@ -200,7 +204,10 @@ enum entry_result entry_decode(struct entry_decoder *d,
     if (!cb_reader_done(&r) || opens > 1) {
         return ENTRY_MALFORMED;
     }
-    *entry = (struct jsm_entry){.stamp_ns = header->stamp_ns, .items = d->items, .n_items = n};
+    *entry = (struct jsm_entry){.stamp_ns = header->stamp_ns,
+                                .items = d->items,
+                                .n_items = n,
+                                .allowance = header->allowance};
     return ENTRY_OK;
 }
 

@@ -58,8 +58,9 @@ enum {
     JSM_LEVEL_OPERATOR, /* conditional operations, policies, the items from JSM_ITEM_OPERATION on */
     JSM_LEVEL_DELETE_HERE, /* deletes that are limited to the used tube */
     JSM_LEVEL_RENEWAL, /* a duplicate put renews an expiry; a shorter rate period applies at once */
-    JSM_LEVEL_RECEIPTS, /* resend-window, groups, schedules and more; see jsm_rule.def */
-    JSM_LEVEL_ORDER,    /* order and resends survive lost connections; see jsm_rule.def */
+    JSM_LEVEL_RECEIPTS,  /* resend-window, groups, schedules and more; see jsm_rule.def */
+    JSM_LEVEL_ORDER,     /* order and resends survive lost connections; see jsm_rule.def */
+    JSM_LEVEL_ALLOWANCE, /* an entry can have a jsm_allowance */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */
@@ -132,11 +133,19 @@ struct jsm_item {
     struct jsm_lowered_limits lowered;
 };
 
+/* Limits an entry's background work (ADR 40). Each *source* of such work may take `steps`: each
+ * tube to end delays, and all bulk operations together to materialize jobs. */
+struct jsm_allowance {
+    bool is_set;
+    uint16_t steps;
+};
+
 struct jsm_entry {
     uint64_t stamp_ns; /* the leader's cluster clock; clamped to the largest seen */
     const struct jsm_item *items;
     uint32_t n_items;
     uint32_t checksum; /* by which the log identifies the entry; 0: not known */
+    struct jsm_allowance allowance;
 };
 
 /* ------------------------------------------------------------------------------------------------
@@ -164,6 +173,8 @@ uint32_t jsm_entry_checksum(const struct jsm *m);
 /* The stamp at which something becomes due; JSM_NEVER when nothing will. At or below jsm_stamp_ns
  * when an entry left work over (CB_DUE_PER_ENTRY_MAX): an empty entry goes on with it. */
 uint64_t jsm_next_due_ns(const struct jsm *m);
+/* Returns the same for the work that needs no allowance. */
+uint64_t jsm_next_foreground_ns(const struct jsm *m);
 /* Records are still to be written of what happened earlier; no read or result can tell. */
 bool jsm_is_settling(const struct jsm *m);
 

@@ -1,7 +1,7 @@
 # What stands between streams and log; pure, so that a simulation runs exactly this.
 cb_library(nd_proposer
   SOURCES proposer.c proposer_leader.c
-    term/term.c term/term_entry.c
+    term/term.c term/term_background.c term/term_entry.c
     streams/streams.c streams/streams_attach.c streams/streams_flow.c streams/streams_receive.c
     streams/streams_send.c
     reads/reads.c reads/reads_answer.c reads/reads_confirm.c reads/reads_list.c

@@ -209,6 +209,7 @@ struct replica *replica_create(const struct replica_config *config,
     r->durable = config->applied.index;
     replica_limit_log(r, config->log_bytes, config->log_bytes, INT64_MAX);
     cb_list_init(&r->requests);
+    cb_list_init(&r->deferred);
     cb_list_init(&r->writes);
     cb_list_init(&r->finished);
     cb_list_init(&r->tells);

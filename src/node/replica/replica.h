@@ -97,7 +97,9 @@ struct replica_events {
     void *data;
     /* Every committed entry above the owner's state, in order. */
     void (*apply)(void *data, const struct replica_entry *e);
-    /* Role, term or the known leader has changed. Entries of the time before are applied before. */
+    /* Returns false to defer the next entry, and with it all later ones. May be NULL. */
+    bool (*may_apply)(void *data);
+    /* Role, term or the known leader has changed. Earlier entries are applied or deferred. */
     void (*role)(void *data, const struct replica_view *view);
     /* replica_members may give something else than when this was called last. May be NULL. */
     void (*members)(void *data);
@@ -263,6 +265,16 @@ uint64_t replica_write_delay_ms(const struct replica *r);
  * may begin to hold, but not end that. */
 void replica_hold_appends(struct replica *r, bool hold);
 
+/* Returns true if committed entries wait for replica_apply_deferred. The owner limits them with
+ * replica_hold_appends, and by proposing nothing. */
+bool replica_has_deferred(const struct replica *r);
+/* Applies the oldest of them. Of the callbacks, only `turn` may call it. */
+void replica_apply_deferred(struct replica *r);
+/* Makes this follower's acknowledgements ask the leader for less background work. */
+void replica_set_busy(struct replica *r, bool is_busy);
+/* Returns true if this leader has no quorum without such followers. */
+bool replica_is_quorum_busy(struct replica *r);
+
 /* What the transport sees of another member. The connection that it had made has ended: it may have
  * died, or not. */
 void replica_link_ended(struct replica *r, uint64_t id);
@@ -345,6 +357,7 @@ const char *replica_address_of(const struct replica *r, uint64_t id);
     X(snapshots, "snapshots taken")                                                                \
     X(snapshots_extended, "snapshots that kept all entries for a member that needs them")          \
     X(entries_applied, "entries handed to the owner")                                              \
+    X(entries_deferred, "committed entries that waited for the store")                             \
     X(entries_skipped, "entries that the owner's state held already")                              \
     X(votes_without_room, "messages dropped because a term or a vote was not on disk yet")         \
     X(disk_full_waits, "times an append was late while the disk was full")

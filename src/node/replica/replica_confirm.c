@@ -10,6 +10,7 @@
 
 /* Of `features`, in which libraft 0.22 uses the lowest bit alone. */
 #define FEATURE_CONFIRMS 0x8000u
+#define FEATURE_BUSY 0x4000u
 
 static void
 send_word(struct replica *r, uint64_t to, enum raft_message_type type, struct raft_timeout_now word)
@@ -109,15 +110,17 @@ void replica_confirm_look(struct replica *r, uint64_t id)
     }
 }
 
-void replica_confirm_announce(unsigned short *features)
+void replica_confirm_announce(const struct replica *r, unsigned short *features)
 {
-    *features |= FEATURE_CONFIRMS;
+    *features |= r->is_busy ? FEATURE_CONFIRMS | FEATURE_BUSY : FEATURE_CONFIRMS;
 }
 
 void replica_confirm_note(struct replica *r, uint64_t id, unsigned short *features)
 {
-    replica_peer_of(r, id)->confirms = (*features & FEATURE_CONFIRMS) != 0;
-    *features &= (unsigned short)~FEATURE_CONFIRMS;
+    struct replica_peer *p = replica_peer_of(r, id);
+    p->confirms = (*features & FEATURE_CONFIRMS) != 0;
+    p->is_busy = (*features & FEATURE_BUSY) != 0;
+    *features &= (unsigned short)~(FEATURE_CONFIRMS | FEATURE_BUSY);
 }
 
 /* Entries that a member has told its leader of are never cut in that leader's term. After

@@ -54,9 +54,9 @@ int replica_io_send(struct raft_io *io,
     }
     if (m.type == RAFT_REQUEST_VOTE_RESULT) {
         mend_vote_result(r, &m.request_vote_result);
-        replica_confirm_announce(&m.request_vote_result.features);
+        replica_confirm_announce(r, &m.request_vote_result.features);
     } else if (m.type == RAFT_APPEND_ENTRIES_RESULT) {
-        replica_confirm_announce(&m.append_entries_result.features);
+        replica_confirm_announce(r, &m.append_entries_result.features);
     }
     if (!replica_vote_may_send(r, &m) || !replica_history_may_send(r, m.server_id)) {
         cb(req, RAFT_NOCONNECTION);

@@ -45,6 +45,7 @@ struct replica_peer {
     bool has_rejected;   /* entries, since it was told: it needs a newer snapshot */
     bool has_capacity;   /* it has told how much its log can store, in KiB */
     unsigned short capacity;
+    bool is_busy;   /* as in replica_set_busy */
     bool owes_vote; /* replica_vote.c: this candidate waits for its reply */
     /* replica_confirm.c */
     bool confirms;           /* it can be asked */
@@ -168,6 +169,10 @@ struct replica {
     uint64_t led_since_ms;         /* when that leader became known */
     struct raft_transfer transfer;
 
+    /* replica_apply.c */
+    struct cb_list deferred; /* the entries after `applied`, up to `delivered` */
+    bool is_busy;
+
     /* replica_disk.c */
     struct log_disk *disk;
     struct log *log;
@@ -261,8 +266,11 @@ void replica_withdraw_change(struct replica *r);
 void replica_recv_with(struct replica *r, struct raft_configuration c, struct raft_message *m);
 
 /* replica_propose.c */
-int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result);
 void replica_free_requests(struct replica *r, bool all);
+
+/* replica_apply.c */
+int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result);
+void replica_drop_deferred(struct replica *r);
 
 /* replica_members.c */
 void replica_member_text(const struct replica_member *m, char out[static CB_RAFT_SERVER_MAX]);
@@ -291,7 +299,7 @@ void replica_confirm_turn(struct replica *r);
 /* Asks the member whether it has what it said that it has; it ends when it does not. */
 void replica_confirm_look(struct replica *r, uint64_t id);
 /* What this member says in its answers of libraft's, and what another one said. */
-void replica_confirm_announce(unsigned short *features);
+void replica_confirm_announce(const struct replica *r, unsigned short *features);
 void replica_confirm_note(struct replica *r, uint64_t id, unsigned short *features);
 
 /* replica_history.c */

@@ -1,4 +1,4 @@
-/* Entries on their way in (raft_apply) and out (fsm->apply). */
+/* Entries on their way in (raft_apply). */
 #include <inttypes.h>
 
 #include "common/base/cb_mem.h"
@@ -119,48 +119,4 @@ bool replica_transfer(struct replica *r, uint64_t id)
     int rv = raft_transfer(&r->raft, &r->transfer, id, NULL);
     replica_leave(r);
     return rv == 0;
-}
-
-/* The entry that the owner's state ends with must be the log's own at that index. */
-static void check_skipped(struct replica *r, uint64_t index, uint64_t term)
-{
-    if (index == r->applied.index && r->applied.term != 0 && r->applied.term != term) {
-        replica_die(r,
-                    "entry %" PRIu64 " has term %" PRIu64 " in the log, but term %" PRIu64
-                    " in the stored state: their histories differ. %s",
-                    index, term, r->applied.term, cb_recovery_advice());
-    }
-    r->counters.entries_skipped++;
-}
-
-int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
-{
-    struct replica *r = fsm->data;
-    /* libraft raises last_applied after this call, for entries of every kind. */
-    uint64_t index = raft_last_applied(&r->raft) + 1;
-    CB_ASSERT(index > r->delivered);
-    r->delivered = index;
-    *result = NULL;
-    uint64_t term = replica_trail_term(&r->raft, index);
-    CB_ASSERT(term != 0);
-    if (index <= r->applied.index) {
-        check_skipped(r, index, term);
-        return 0;
-    }
-    struct cb_span frame = cb_span(buf->base, buf->len);
-    struct replica_entry e = {.index = index,
-                              .term = term,
-                              .checksum = replica_entry_frame_checksum(frame),
-                              .live = index > r->live_above};
-    if (!replica_entry_frame_read(frame, index, &e.bytes)) {
-        replica_die(r,
-                    "entry %" PRIu64 " of term %" PRIu64
-                    " in the raft log has a wrong checksum: the "
-                    "disk or the memory is faulty, or the entry was written at another index. %s",
-                    index, term, cb_recovery_advice());
-    }
-    r->applied = (struct timeline_entry){index, term, e.checksum};
-    r->counters.entries_applied++;
-    r->events.apply(r->events.data, &e);
-    return 0;
 }

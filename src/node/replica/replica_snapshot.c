@@ -26,7 +26,7 @@ static void *make_marker(struct replica *r, uint64_t index)
 /* The last entries up to `index` may be libraft's own, which never reach the owner. */
 static uint64_t state_index_at(const struct replica *r, uint64_t index)
 {
-    return r->applied.index < index ? r->applied.index : index;
+    return cb_min(replica_has_deferred(r) ? r->delivered : r->applied.index, index);
 }
 
 int replica_fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
@@ -152,6 +152,7 @@ static void start_install(struct replica *r)
     r->put.needs = index < r->put.mark.index ? index : r->put.mark.index;
     cb_log(CB_LOG_INFO, "raft.install", "index=%" PRIu64, r->put.mark.index);
     replica_disk_report(r);
+    replica_drop_deferred(r); /* the new state has them */
     replica_history_install(r, r->put.mark);
     r->events.install_state(r->events.data, r->put.mark, r->put.needs);
 }

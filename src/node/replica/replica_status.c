@@ -48,6 +48,7 @@ struct replica_mark replica_appended(const struct replica *r)
 void replica_destroy(struct replica *r)
 {
     replica_free_requests(r, true);
+    replica_drop_deferred(r);
     replica_disk_drop(r);
     replica_tells_drop(r);
     cb_buf_fini(&r->put.bytes);

@@ -116,6 +116,7 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         }
         return;
     case JSM_ITEM_OPERATION:
+        m->work.background++;
         jsm_apply_operation(m, &item->command);
         return;
     case JSM_ITEM_CONN:
@@ -124,6 +125,7 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         }
         return;
     case JSM_ITEM_EXPIRE_JOB:
+        m->work.background++;
         jsm_expire(m, item->number);
         return;
     case JSM_ITEM_LOWER_LIMITS:
@@ -165,8 +167,9 @@ static void begin_entry(struct jsm *m, uint64_t index, const struct jsm_entry *e
         (void)jsm_tube_get_or_make(m, cb_span_str("default")); /* it never ends */
     }
     jsm_mark(m, &m->stored);
-    const uint64_t words[] = {index, entry->stamp_ns, entry->n_items};
-    jsm_digest_fold(m, words, sizeof(words) / sizeof(words[0]));
+    m->allowance = entry->allowance.is_set ? entry->allowance.steps : UINT32_MAX;
+    const uint64_t words[] = {index, entry->stamp_ns, entry->n_items, m->allowance};
+    jsm_digest_fold(m, words, entry->allowance.is_set ? 4 : 3);
 }
 
 void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)

@@ -19,6 +19,7 @@ struct jsm *jsm_create(void)
     cb_list_init(&m->sessions);
     cb_list_init(&m->ended);
     cb_heap_init(&m->due, jsm_timer_less, memory);
+    cb_heap_init(&m->delays, jsm_timer_less, memory);
     jsm_bodies_init(m);
     jsm_tubes_init(m);
     jsm_bulk_init(m);
@@ -101,6 +102,7 @@ void jsm_destroy(struct jsm *m)
     cb_map_fini(&m->sessions_by_id);
     cb_map_fini(&m->loading_bodies);
     cb_heap_fini(&m->due);
+    cb_heap_fini(&m->delays);
     cb_buf_fini(&m->gone);
     jsm_replies_clear(m);
     cb_buf_fini(&m->replies);

@@ -86,19 +86,32 @@ void jsm_bulk_continue(struct jsm *m)
     jsm_match(m);
 }
 
-void jsm_bulk_finish_some(struct jsm *m)
+/* Returns false if there is nothing to finish. */
+static bool finish_one(struct jsm *m)
 {
-    struct jsm_bulk_requeue *r;
-    while (m->steps > 0 && m->bulk_kicks.len > 0) {
-        struct jsm_bulk_kick *s =
-            CB_CONTAINER(cb_heap_top(&m->bulk_kicks), struct jsm_bulk_kick, node);
-        m->steps--;
-        jsm_bulk_kick_materialize(s, jsm_row_first(&s->row));
+    struct cb_heap_node *kick = cb_heap_top(&m->bulk_kicks);
+    struct jsm_bulk_requeue *r = first_requeue(&m->finishing_requeues);
+    if (kick == NULL && r == NULL) {
+        return false;
     }
-    while (m->steps > 0 && (r = first_requeue(&m->finishing_requeues)) != NULL) {
-        m->steps--;
+    m->steps--;
+    if (kick != NULL) {
+        struct jsm_bulk_kick *s = CB_CONTAINER(kick, struct jsm_bulk_kick, node);
+        jsm_bulk_kick_materialize(s, jsm_row_first(&s->row));
+    } else {
         jsm_bulk_requeue_finish_step(r);
     }
+    return true;
+}
+
+void jsm_bulk_finish_some(struct jsm *m)
+{
+    uint32_t n = 0;
+    while (m->steps > 0 && n < m->allowance && finish_one(m)) {
+        n++;
+    }
+    m->work.background += n;
+    m->work.sources += n > 0;
 }
 
 bool jsm_is_settling(const struct jsm *m)

@@ -75,7 +75,7 @@ struct jsm_job *jsm_job_get_materialized(struct jsm *m, uint64_t id);
 void jsm_bulk_add_loaded(struct jsm_job *j);
 /* Continues the work that clients can see, at the start of an entry. */
 void jsm_bulk_continue(struct jsm *m);
-/* Materializes jobs with the steps that the entry has left. */
+/* Materializes jobs with the steps that the entry has left, within its allowance. */
 void jsm_bulk_finish_some(struct jsm *m);
 
 /* ---- bulk_kick.c ---- */

@@ -86,7 +86,9 @@ struct jsm {
      * moved or one timer run. How many steps something takes is replicated behavior. */
     uint32_t steps_max;                /* for each entry */
     uint32_t steps;                    /* that this entry has left */
-    struct cb_heap due;                /* timers */
+    uint32_t allowance;                /* this entry's; UINT32_MAX if it has no limit */
+    struct cb_heap delays;             /* the timers of JSM_DUE_DELAY */
+    struct cb_heap due;                /* all other timers */
     struct cb_heap unmatched;          /* tubes that have ready jobs and waiters, by id */
     struct cb_list recheck;            /* tubes that may have become unmatched in this item */
     struct cb_heap bulk_kicks;         /* by seq */

@@ -1,5 +1,6 @@
 #include "node/jsm/queue/timer.h"
 
+#include "common/base/cb_bytes.h"
 #include "node/jsm/queue/queue.h"
 #include "node/jsm/seam/seam.h"
 
@@ -22,9 +23,10 @@ void jsm_timer_init(struct jsm_timer *t)
 void jsm_timer_set(
     struct jsm *m, struct jsm_timer *t, uint64_t at_ns, enum jsm_due_kind kind, uint64_t id)
 {
+    struct cb_heap *heap = kind == JSM_DUE_DELAY ? &m->delays : &m->due;
     bool was_in = cb_heap_node_is_in(&t->node);
     if (was_in && at_ns == JSM_NEVER) {
-        cb_heap_remove(&m->due, &t->node);
+        cb_heap_remove(heap, &t->node);
     }
     t->at_ns = at_ns;
     t->kind = (uint8_t)kind;
@@ -33,9 +35,9 @@ void jsm_timer_set(
         return;
     }
     if (was_in) {
-        cb_heap_update(&m->due, &t->node);
+        cb_heap_update(heap, &t->node);
     } else {
-        cb_heap_insert(&m->due, &t->node);
+        cb_heap_insert(heap, &t->node);
     }
 }
 
@@ -52,9 +54,25 @@ static void time_out(struct jsm_conn *c)
     jsm_requeue(j, JSM_BY_TIMEOUT);
 }
 
+static uint32_t ended_delays(const struct jsm_tube *t)
+{
+    return t->due_index == t->machine->index ? t->n_due : 0;
+}
+
+static void end_delay(struct jsm_tube *t)
+{
+    struct jsm *m = t->machine;
+    t->n_due = ended_delays(t) + 1;
+    t->due_index = m->index;
+    m->work.background++;
+    m->work.sources += t->n_due == 1;
+    jsm_job_make_due_in(jsm_row_first(&t->delayed), JSM_BY_DUE, 0);
+}
+
 static struct jsm_tube *tube_of(const struct jsm_timer *t)
 {
-    return CB_CONTAINER(t, struct jsm_tube, timer);
+    return t->kind == JSM_DUE_DELAY ? CB_CONTAINER(t, struct jsm_tube, delay_timer)
+                                    : CB_CONTAINER(t, struct jsm_tube, pause_timer);
 }
 
 static struct jsm_conn *conn_of(const struct jsm_timer *t)
@@ -69,7 +87,7 @@ static void run_one(struct jsm *m, struct jsm_timer *t)
         jsm_tube_unpause(tube_of(t));
         return;
     case JSM_DUE_DELAY:
-        jsm_job_make_due_in(jsm_row_first(&tube_of(t)->delayed), JSM_BY_DUE, 0);
+        end_delay(tube_of(t));
         return;
     case JSM_DUE_TTR:
         time_out(conn_of(t));
@@ -91,24 +109,57 @@ static bool must_wait(const struct jsm_timer *t)
     return (t->kind == JSM_DUE_WAIT || t->kind == JSM_DUE_MARGIN) && jsm_must_queue(conn_of(t));
 }
 
+/* Returns NULL if there is none. */
+static struct jsm_timer *first_timer(const struct jsm *m, bool with_delays)
+{
+    struct cb_heap_node *first = cb_heap_top(&m->due);
+    struct cb_heap_node *delay = with_delays ? cb_heap_top(&m->delays) : NULL;
+    if (delay != NULL && (first == NULL || jsm_timer_less(delay, first))) {
+        first = delay;
+    }
+    return first != NULL ? CB_CONTAINER(first, struct jsm_timer, node) : NULL;
+}
+
 void jsm_run_due(struct jsm *m)
 {
-    while (m->steps > 0 && m->due.len > 0) {
-        struct jsm_timer *t = CB_CONTAINER(cb_heap_top(&m->due), struct jsm_timer, node);
-        if (t->at_ns > m->now_ns || must_wait(t)) {
-            return;
+    struct cb_buf passed = CB_BUF_NULL; /* ids, because a later timer can end a tube */
+    struct jsm_timer *t;
+    while (m->steps > 0 && (t = first_timer(m, m->allowance > 0)) != NULL &&
+           t->at_ns <= m->now_ns && !must_wait(t)) {
+        if (t->kind == JSM_DUE_DELAY && ended_delays(tube_of(t)) >= m->allowance) {
+            cb_put_u64(&passed, tube_of(t)->id);
+            jsm_timer_cancel(m, t);
+            continue;
         }
         m->steps--;
         run_one(m, t);
         jsm_serve_rechecked(m);
     }
+    for (; cb_buf_len(&passed) > 0; cb_buf_consume(&passed, sizeof(uint64_t))) {
+        uint64_t id = cb_load_le(cb_buf_span(&passed).ptr, sizeof(id));
+        struct jsm_tube *tube = cb_map_get(&m->tubes_by_id, id);
+        if (tube != NULL) {
+            jsm_tube_update_timer(tube);
+        }
+    }
+    cb_buf_fini(&passed);
+}
+
+static uint64_t next_ns(const struct jsm *m, bool with_delays)
+{
+    if (m->unmatched.len > 0 || m->bulk_requeues.len > 0 || jsm_ask_has_work(m)) {
+        return m->now_ns;
+    }
+    const struct jsm_timer *t = first_timer(m, with_delays);
+    return t != NULL ? t->at_ns : JSM_NEVER;
+}
+
+uint64_t jsm_next_foreground_ns(const struct jsm *m)
+{
+    return next_ns(m, false);
 }
 
 uint64_t jsm_next_due_ns(const struct jsm *m)
 {
-    if (m->unmatched.len > 0 || jsm_is_settling(m) || jsm_ask_has_work(m)) {
-        return m->now_ns;
-    }
-    struct cb_heap_node *n = cb_heap_top(&m->due);
-    return n == NULL ? JSM_NEVER : CB_CONTAINER(n, struct jsm_timer, node)->at_ns;
+    return jsm_is_settling(m) ? m->now_ns : next_ns(m, true);
 }

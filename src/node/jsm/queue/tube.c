@@ -78,7 +78,8 @@ struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name
     t->id = id;
     t->name_len = (uint8_t)name.len;
     memcpy(t->name, name.ptr, name.len);
-    jsm_timer_init(&t->timer);
+    jsm_timer_init(&t->pause_timer);
+    jsm_timer_init(&t->delay_timer);
     jsm_catalog_init(&t->catalog, &m->memory.jobs);
     cb_heap_init(&t->ready, jsm_ready_less, &m->memory.jobs);
     cb_heap_init(&t->batches, jsm_batch_less, &m->memory.jobs);
@@ -102,7 +103,8 @@ static void destroy(struct jsm_tube *t)
     set_use(t, JSM_USE_NONE);
     m->n_tubes_by_use[t->use]--;
     jsm_on_tube_destroyed(t);
-    jsm_timer_cancel(m, &t->timer);
+    jsm_timer_cancel(m, &t->pause_timer);
+    jsm_timer_cancel(m, &t->delay_timer);
     jsm_catalog_fini(&t->catalog);
     cb_heap_fini(&t->ready);
     while (!cb_list_is_empty(&t->bulk_kicks)) { /* only when the machine is destroyed */
@@ -261,9 +263,11 @@ void jsm_tube_update_timer(struct jsm_tube *t)
 {
     const struct jsm_job *soonest = jsm_row_first(&t->delayed);
     uint64_t pause_ns = t->pause > 0 ? t->pause_until_ns : JSM_NEVER;
-    if (soonest == NULL || pause_ns <= soonest->deadline_ns) {
-        jsm_timer_set(t->machine, &t->timer, pause_ns, JSM_DUE_PAUSE_END, t->id);
+    jsm_timer_set(t->machine, &t->pause_timer, pause_ns, JSM_DUE_PAUSE_END, t->id);
+    if (soonest != NULL) {
+        jsm_timer_set(t->machine, &t->delay_timer, soonest->deadline_ns, JSM_DUE_DELAY,
+                      soonest->id);
     } else {
-        jsm_timer_set(t->machine, &t->timer, soonest->deadline_ns, JSM_DUE_DELAY, soonest->id);
+        jsm_timer_cancel(t->machine, &t->delay_timer);
     }
 }

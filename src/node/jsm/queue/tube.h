@@ -14,8 +14,10 @@ struct jsm_tube {
     struct jsm_stored stored;
     struct jsm *machine;
     uint64_t id;
-    uint32_t place;         /* in jsm.tubes */
-    struct jsm_timer timer; /* the end of its pause, or its next delayed job */
+    uint32_t place; /* in jsm.tubes */
+    uint32_t n_due; /* its delays that the entry `due_index` has ended */
+    uint64_t due_index;
+    struct jsm_timer pause_timer, delay_timer;
     uint64_t pause_until_ns;
 
     struct jsm_catalog catalog; /* all its jobs, by id */

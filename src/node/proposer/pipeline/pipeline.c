@@ -102,7 +102,8 @@ bool pipeline_propose(struct pipeline *pl, uint64_t stamp_ns, uint64_t now_ns)
     const struct entry_header header = {.stamp_ns = stamp_ns,
                                         .term = ctx->term,
                                         .proposer = ctx->config.self,
-                                        .batch = pl->batch_offset + pl->draft.batch};
+                                        .batch = pl->batch_offset + pl->draft.batch,
+                                        .allowance = pl->draft.allowance};
     enum proposer_append r =
         ctx->env.append(ctx->env.data, entry_builder_finish(&pl->draft.builder, &header));
     if (r != PROPOSER_APPENDED) {

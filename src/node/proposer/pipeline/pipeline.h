@@ -16,6 +16,7 @@ struct pipeline;
 struct draft {
     struct entry_builder builder;
     uint64_t batch;
+    struct jsm_allowance allowance;
     uint64_t last_note; /* in this entry or an earlier one (sessions_notes.c) */
     uint32_t steps;     /* of its items, by jsm_read_item_steps */
     bool may_put;       /* one of its items might be a put */

@@ -30,6 +30,8 @@ bool reads_is_valid(const struct reads *all, const struct proposer_ticket *t);
  * that they need an entry. */
 bool reads_confirm(struct reads *all, uint64_t now_ns);
 bool reads_need_entry(const struct reads *all);
+/* Returns true if a read has arrived since the last entry was proposed. */
+bool reads_have_arrived(const struct reads *all);
 /* Returns when to call reads_confirm again, or JSM_NEVER. */
 uint64_t reads_next_ns(const struct reads *all);
 void reads_confirmed(struct reads *all, uint64_t round);

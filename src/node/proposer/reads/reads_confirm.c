@@ -58,10 +58,14 @@ bool reads_confirm(struct reads *all, uint64_t now_ns)
     return true;
 }
 
+bool reads_have_arrived(const struct reads *all)
+{
+    return all->last_ticket.batch == pipeline_next_batch(all->pipeline);
+}
+
 bool reads_need_entry(const struct reads *all)
 {
-    uint64_t next = pipeline_next_batch(all->pipeline);
-    return all->fallback_batch == next && all->last_ticket.batch == next;
+    return all->fallback_batch == all->last_ticket.batch && reads_have_arrived(all);
 }
 
 uint64_t reads_next_ns(const struct reads *all)

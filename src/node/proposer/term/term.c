@@ -97,6 +97,7 @@ void term_applied(struct term *t, const struct entry_header *header)
     if (is_own) {
         pipeline_applied(t->pipeline, header);
         sessions_answer_calls(t->sessions);
+        term_background_applied(t);
     }
     if (is_own && t->state == TERM_RESUMING) {
         set_state(t, TERM_AWAITING_CLOCK);
@@ -119,6 +120,7 @@ uint64_t term_turn(struct term *t)
         (streams_have_all_resent(t->streams) || now_ns >= t->deadline_ns)) {
         set_state(t, TERM_SERVING);
     }
+    term_background_check(t);
     term_propose(t, now_ns);
     if (!reads_confirm(t->reads, now_ns)) {
         term_propose(t, now_ns);

@@ -27,6 +27,12 @@ struct term {
     uint64_t deadline_ns; /* of the wait for the clock or the proxies */
     bool restarts_clock;  /* the next entry has a JSM_ITEM_CLOCK */
     uint64_t chore_batch; /* the last entry that expired jobs or did other chores of policies */
+    struct {
+        uint64_t room;    /* as proposer_env.background_room, in this turn */
+        uint64_t batch;   /* the last entry that got that room */
+        uint64_t at_ns;   /* when an allowance was last above 0 */
+        uint32_t sources; /* as jsm_work, of the last entry that had any */
+    } background;
 };
 
 /* `streams` is the list of all open streams, which must be empty again at term_destroy. */

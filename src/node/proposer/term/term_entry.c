@@ -10,20 +10,35 @@
 /* One entry of chores is in flight at a time, so that no job is named twice. */
 static uint64_t chore_due_ns(const struct term *t)
 {
-    return pipeline_is_applied(t->pipeline, t->chore_batch) ? jsm_next_chore_ns(t->ctx->machine)
-                                                            : JSM_NEVER;
+    bool may_start = pipeline_is_applied(t->pipeline, t->chore_batch) && t->background.room > 0;
+    return may_start ? jsm_next_chore_ns(t->ctx->machine) : JSM_NEVER;
 }
 
-/* Returns when a timer or a chore needs an entry, or JSM_NEVER. */
-static uint64_t timed_work_ns(const struct term *t, uint64_t now_ns)
+/* Returns when work that is due at this stamp needs an entry, or JSM_NEVER. */
+static uint64_t entry_time_ns(const struct term *t, uint64_t due, uint64_t now_ns)
 {
-    uint64_t timer = jsm_next_due_ns(t->ctx->machine);
-    uint64_t due =
-        cb_min(pipeline_reaches(t->pipeline, timer) ? JSM_NEVER : timer, chore_due_ns(t));
     if (due == JSM_NEVER) {
         return JSM_NEVER;
     }
     return now_ns + cb_excess(due + PROPOSER_GRACE_NS, prop_clock_now(&t->ctx->clock, now_ns));
+}
+
+static uint64_t timer_time_ns(const struct term *t, uint64_t due, uint64_t now_ns)
+{
+    return pipeline_reaches(t->pipeline, due) ? JSM_NEVER : entry_time_ns(t, due, now_ns);
+}
+
+/* Returns when a timer or a chore needs an entry, or JSM_NEVER. While any work is due, a read needs
+ * one too, with or without an allowance. */
+static uint64_t timed_work_ns(const struct term *t, uint64_t now_ns)
+{
+    const struct jsm *m = t->ctx->machine;
+    uint64_t at_ns = timer_time_ns(t, jsm_next_due_ns(m), now_ns);
+    if (at_ns < term_background_next_ns(t) && !reads_have_arrived(t->reads)) {
+        at_ns =
+            cb_min(term_background_next_ns(t), timer_time_ns(t, jsm_next_foreground_ns(m), now_ns));
+    }
+    return cb_min(at_ns, entry_time_ns(t, chore_due_ns(t), now_ns));
 }
 
 /* Returns the stamp for an entry. It stays just before a due timer until the grace time is over. */
@@ -44,7 +59,8 @@ static void add_chores(struct term *t, struct draft *d, uint64_t stamp_ns)
         return;
     }
     uint64_t ids[OVERDUE_MAX];
-    uint32_t n = jsm_read_overdue(t->ctx->machine, stamp_ns, ids, OVERDUE_MAX);
+    uint32_t n = jsm_read_overdue(t->ctx->machine, stamp_ns, ids,
+                                  (uint32_t)cb_min(t->background.room, OVERDUE_MAX));
     for (uint32_t i = 0; i < n; i++) {
         entry_builder_add(&d->builder,
                           &(struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB, .number = ids[i]});
@@ -94,9 +110,10 @@ static bool fill_entry(struct term *t, struct draft *d, uint64_t stamp_ns)
     return t->state == TERM_AWAITING_PROXIES || sessions_add_requests(t->sessions, d);
 }
 
-static const struct draft *build(struct term *t, uint64_t stamp_ns)
+static const struct draft *build(struct term *t, uint64_t stamp_ns, uint64_t now_ns)
 {
     struct draft *d = pipeline_begin(t->pipeline);
+    term_background_allow(t, d, now_ns);
     d->is_full = !fill_entry(t, d, stamp_ns);
     streams_unpause(t->streams);
     return d;
@@ -117,7 +134,7 @@ void term_propose(struct term *t, uint64_t now_ns)
     while (allowed_ns(t, now_ns) <= now_ns && term_needs_entry(t, now_ns)) {
         uint64_t stamp_ns = stamp_of(t, now_ns);
         const struct draft *d = pipeline_pending(t->pipeline);
-        d = d != NULL ? d : build(t, stamp_ns);
+        d = d != NULL ? d : build(t, stamp_ns, now_ns);
         if (!pipeline_propose(t->pipeline, stamp_ns, now_ns) || !d->is_full) {
             return;
         }

@@ -127,6 +127,30 @@ void replica_hold_appends(struct replica *r, bool hold)
     r->holds_appends = hold;
 }
 
+bool replica_has_deferred(const struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
+void replica_apply_deferred(struct replica *r)
+{
+    (void)r;
+    CB_UNREACHABLE("this replica defers nothing");
+}
+
+void replica_set_busy(struct replica *r, bool is_busy)
+{
+    (void)r;
+    (void)is_busy;
+}
+
+bool replica_is_quorum_busy(struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
 uint64_t replica_leader(struct replica *r)
 {
     return r->leader;

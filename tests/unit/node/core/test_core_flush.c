@@ -193,11 +193,13 @@ static void a_store_that_is_behind_holds_the_replica_and_the_proposer(void **sta
     while (not_stored(r) <= CB_STORE_DIRTY_BYTES_MAX) {
         core_before_sleep(r->core);
         assert_false(r->replica.holds_appends);
+        assert_true(r->events.may_apply(r->events.data));
         put_and_turn(r, CB_JOB_SIZE_MAX);
     }
     core_before_sleep(r->core);
     assert_true(r->replica.holds_appends);
     core_rig_role(r, REPLICA_LEADER);
+    assert_false(r->events.may_apply(r->events.data));
     core_turn(r->core);
     assert_int_equal(r->replica.n_proposed, 0);
 

@@ -36,6 +36,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
     [6] = {0x78108b6396b124e1, 0x51396cd0b397e741, 0xc70815b12a1f22ff, 0xe82eeb23e018ae8a},
     [7] = {0xaf36cbfc6e66df83, 0x822eb86bebeafcc9, 0xa6b5e35a766f330b, 0xe2a458c2ef9ad9c0},
+    [8] = {0x46f1790ef690d449, 0x9ad79cf5a0d54b89, 0xdcdbbadb44705549, 0xe2a458c2ef9ad9c0},
 };
 
 struct run {
@@ -238,8 +239,9 @@ static void add_bookkeeping(struct run *r)
     if (r->level >= JSM_LEVEL_RECEIPTS && below(r, 4) == 0) {
         add(r, (struct jsm_item){.kind = JSM_ITEM_LOWER_LIMITS,
                                  .lowered = {below(r, 1000), below(r, 20), below(r, 3)}});
-        add(r,
-            (struct jsm_item){.kind = JSM_ITEM_TAG, .session = r->session, .number = r->request});
+        add(r, (struct jsm_item){.kind = JSM_ITEM_TAG,
+                                 .session = r->session,
+                                 .number = r->request > 0 ? r->request : 1});
     }
     item.counter = below(r, cb_counter_count(r->level));
     item.number = item.kind == JSM_ITEM_SPACE ? below(r, 8) == 0 : r->request;
@@ -263,6 +265,9 @@ static void apply(struct run *r, uint64_t index)
 {
     struct entry_header header = {
         .stamp_ns = index * 100 * CB_NS_PER_MS, .term = 1, .proposer = 1, .batch = index};
+    if (jsm_level(r->machine) >= JSM_LEVEL_ALLOWANCE) {
+        header.allowance = (struct jsm_allowance){true, (uint16_t)(index % 3)};
+    }
     struct jsm_entry entry;
     struct cb_span bytes = entry_builder_finish(&r->builder, &header);
     assert_int_equal(entry_decode(&r->decoder, bytes, &header, &entry), ENTRY_OK);

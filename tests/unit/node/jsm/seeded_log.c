@@ -572,12 +572,15 @@ struct jsm_entry seeded_log_next(struct seeded_log *l, const struct jsm *m, uint
         add(l, (struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB, .number = cb_max(id, 1)});
     }
     add_recoveries(l);
+    struct jsm_allowance allowance = {jsm_level(m) >= JSM_LEVEL_ALLOWANCE && percent(l, 50), 0};
+    allowance.steps = allowance.is_set ? (uint16_t)below(l, 4) : 0;
     l->n_entries++;
     *index = jsm_index(m) + (percent(l, 2) ? 5000 : 1); /* some entries are checkpoints */
     return (struct jsm_entry){.stamp_ns = next_stamp_ns(l),
                               .items = l->items,
                               .n_items = l->n_items,
-                              .checksum = (uint32_t)*index};
+                              .checksum = (uint32_t)*index,
+                              .allowance = allowance};
 }
 
 /* ---- what the seed chooses ---- */

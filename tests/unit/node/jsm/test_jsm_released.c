@@ -45,6 +45,7 @@ static const struct {
     [5] = {160, 0x11293ead29cd5990, 0x3a8e204b20e7a399},
     [6] = {400, 0xa34490aa66931bda, 0x481efa7705f91237},
     [7] = {400, 0xcc0eb4ad210939a2, 0xc99fcbabb561fb95},
+    [8] = {100, 0x29e5ba532218ee0d, 0x563a0bc72e9cc750},
 };
 
 #define FOLD(digest, ...)                                                                          \

@@ -41,6 +41,12 @@ static uint64_t unstored(void *data)
     return d->n_unstored;
 }
 
+static uint64_t background_room(void *data)
+{
+    const struct desk *d = data;
+    return d->lacks_background_room ? 0 : DESK_BACKGROUND_ROOM;
+}
+
 static bool must_wait(void *data)
 {
     return ((struct desk *)data)->store_is_behind;
@@ -190,6 +196,7 @@ static void make_proposer(struct desk *d)
                                      .append = append,
                                      .confirm = confirm,
                                      .must_wait = must_wait,
+                                     .background_room = background_room,
                                      .unstored = unstored,
                                      .send = send,
                                      .can_send = can_send,

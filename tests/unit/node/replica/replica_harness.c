@@ -75,6 +75,11 @@ static void on_confirmed(void *data, uint64_t round)
     m->confirmed = round;
 }
 
+static bool may_apply(void *data)
+{
+    return !((const struct member *)data)->defers;
+}
+
 static void on_turn(void *data)
 {
     (void)data;
@@ -159,6 +164,7 @@ static void member_create(struct member *m)
     struct replica_events events = {
         .data = m,
         .apply = on_apply,
+        .may_apply = may_apply,
         .role = on_role,
         .members = on_members,
         .stranger = on_stranger,

@@ -42,6 +42,7 @@ struct member {
     /* what a test sets */
     bool hold_store; /* nothing becomes durable */
     bool hold_install;
+    bool defers;              /* all entries */
     struct toy_state offered; /* beside those of the other members */
 };
 

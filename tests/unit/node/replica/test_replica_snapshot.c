@@ -83,6 +83,51 @@ static void a_marker_waits_for_the_store(void **state)
     assert_true(leader->stored.applied.index >= leader->node->disk.snapshot_index);
 }
 
+static void a_marker_waits_for_deferred_entries(void **state)
+{
+    (void)state;
+    away->defers = true;
+    cluster_write(&c, leader, 200);
+    away->defers = false; /* a later entry must not overtake them */
+    cluster_write(&c, leader, 1);
+    fake_world_run(c.world, 1000);
+    assert_int_equal(away->state.count, 20);
+    assert_int_equal(away->node->disk.snapshot_index, 0);
+    while (replica_has_deferred(away->r)) {
+        replica_apply_deferred(away->r);
+    }
+    fake_world_run(c.world, 1000);
+    assert_true(away->node->disk.snapshot_index > 0);
+    assert_int_equal(away->state.digest, leader->state.digest);
+}
+
+static void a_fetched_state_replaces_deferred_entries(void **state)
+{
+    (void)state;
+    away->defers = true;
+    cluster_write(&c, leader, 2);
+    fake_world_run(c.world, 1000);
+    assert_true(replica_has_deferred(away->r));
+    let_fetch_begin();
+    away->defers = away->hold_install = false;
+    member_install(away);
+    cluster_write(&c, leader, 1);
+    converge();
+}
+
+static void a_busy_follower_counts_only_if_the_quorum_needs_it(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < HARNESS_MEMBERS; i++) {
+        replica_set_busy(c.m[i].r, &c.m[i] != away);
+    }
+    fake_world_run(c.world, 1000);
+    assert_false(replica_is_quorum_busy(leader->r));
+    fake_cut_off(away->node, true);
+    cluster_write(&c, leader, 10);
+    assert_true(replica_is_quorum_busy(leader->r));
+}
+
 static uint64_t entries_kept(uint64_t log_bytes)
 {
     struct cluster small;
@@ -401,6 +446,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_marker_waits_for_the_store),
+        TEST(a_marker_waits_for_deferred_entries),
+        TEST(a_fetched_state_replaces_deferred_entries),
+        TEST(a_busy_follower_counts_only_if_the_quorum_needs_it),
         TEST(large_entries_make_a_short_log),
         TEST(a_restart_from_a_marker),
         TEST(a_state_behind_the_log_is_refused),

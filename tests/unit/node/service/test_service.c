@@ -45,6 +45,12 @@ static uint64_t unstored(void *data)
     return 0;
 }
 
+static uint64_t background_room(void *data)
+{
+    (void)data;
+    return CB_DUE_PER_ENTRY_MAX;
+}
+
 static bool must_wait(void *data)
 {
     (void)data;
@@ -162,6 +168,7 @@ static int setup(void **state)
     const struct proposer_env env = {.clock = cb_clock_system(),
                                      .append = append,
                                      .must_wait = must_wait,
+                                     .background_room = background_room,
                                      .unstored = unstored,
                                      .send = service_stream_send,
                                      .can_send = service_stream_can_send,

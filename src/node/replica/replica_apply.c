@@ -1,0 +1,123 @@
+/* Passes committed entries to the owner, as fast as that can store their changes (ADR 40).
+ *
+ * libraft delivers all committed entries at once, and counts them as applied. Those that the owner
+ * cannot take yet are *deferred*: they wait here as copies. A snapshot waits for them too. */
+#include <inttypes.h>
+
+#include "common/base/cb_mem.h"
+#include "node/replica/replica_frame.h"
+#include "node/replica/replica_internal.h"
+
+struct deferred {
+    struct cb_list link;
+    struct replica_entry entry;
+    uint8_t bytes[];
+};
+
+static void apply(struct replica *r, const struct replica_entry *e)
+{
+    r->applied = (struct timeline_entry){e->index, e->term, e->checksum};
+    r->counters.entries_applied++;
+    r->events.apply(r->events.data, e);
+}
+
+static void defer(struct replica *r, const struct replica_entry *e)
+{
+    struct deferred *d = cb_malloc(sizeof(*d) + e->bytes.len);
+    d->entry = *e;
+    d->entry.bytes.ptr = memcpy(d->bytes, e->bytes.ptr, e->bytes.len);
+    cb_list_push_back(&r->deferred, &d->link);
+    r->counters.entries_deferred++;
+}
+
+bool replica_has_deferred(const struct replica *r)
+{
+    return !cb_list_is_empty(&r->deferred);
+}
+
+void replica_apply_deferred(struct replica *r)
+{
+    CB_ASSERT(r->depth == 0 && replica_has_deferred(r));
+    struct deferred *d = CB_CONTAINER(r->deferred.next, struct deferred, link);
+    cb_list_remove(&d->link);
+    apply(r, &d->entry);
+    cb_free(d);
+}
+
+void replica_drop_deferred(struct replica *r)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &r->deferred)
+    {
+        cb_free(CB_CONTAINER(it, struct deferred, link));
+    }
+    cb_list_init(&r->deferred);
+}
+
+/* The entry that the owner's state ends with must be the log's own at that index. */
+static void check_skipped(struct replica *r, uint64_t index, uint64_t term)
+{
+    if (index == r->applied.index && r->applied.term != 0 && r->applied.term != term) {
+        replica_die(r,
+                    "entry %" PRIu64 " has term %" PRIu64 " in the log, but term %" PRIu64
+                    " in the stored state: their histories differ. %s",
+                    index, term, r->applied.term, cb_recovery_advice());
+    }
+    r->counters.entries_skipped++;
+}
+
+int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
+{
+    struct replica *r = fsm->data;
+    /* libraft raises last_applied after this call, for entries of every kind. */
+    uint64_t index = raft_last_applied(&r->raft) + 1;
+    CB_ASSERT(index > r->delivered);
+    r->delivered = index;
+    *result = NULL;
+    uint64_t term = replica_trail_term(&r->raft, index);
+    CB_ASSERT(term != 0);
+    if (index <= r->applied.index) {
+        check_skipped(r, index, term);
+        return 0;
+    }
+    struct cb_span frame = cb_span(buf->base, buf->len);
+    struct replica_entry e = {.index = index,
+                              .term = term,
+                              .checksum = replica_entry_frame_checksum(frame),
+                              .live = index > r->live_above};
+    if (!replica_entry_frame_read(frame, index, &e.bytes)) {
+        replica_die(r,
+                    "entry %" PRIu64 " of term %" PRIu64
+                    " in the raft log has a wrong checksum: the "
+                    "disk or the memory is faulty, or the entry was written at another index. %s",
+                    index, term, cb_recovery_advice());
+    }
+    if (replica_has_deferred(r) ||
+        (r->events.may_apply != NULL && !r->events.may_apply(r->events.data))) {
+        defer(r, &e);
+    } else {
+        apply(r, &e);
+    }
+    return 0;
+}
+
+/* A follower that lags does not count: it is idle only because it lacks the latest entries. */
+bool replica_is_quorum_busy(struct replica *r)
+{
+    const struct raft_configuration *c = replica_peek(r).configuration;
+    unsigned voters = 0;
+    unsigned ready = 0;
+    for (const struct raft_server *s = c->servers; s < c->servers + c->n; s++) {
+        if (s->role == RAFT_VOTER) {
+            const struct replica_peer *p = s->id != r->id ? replica_peer_of(r, s->id) : NULL;
+            voters++;
+            ready += p == NULL || (!p->is_busy && p->match + CB_ENTRIES_IN_FLIGHT_FULL >=
+                                                      raft_commit_index(&r->raft));
+        }
+    }
+    return ready <= voters / 2;
+}
+
+void replica_set_busy(struct replica *r, bool is_busy)
+{
+    r->is_busy = is_busy;
+}

@@ -1,0 +1,177 @@
+/* Background work takes only the room that the store has for it, and delays nothing else. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "unit/node/proposer/desk.h"
+
+enum { FLOOD = 100 };
+
+static struct desk d;
+static struct desk_stream s;
+
+static void run(struct cb_command command)
+{
+    desk_command(&d, &s, command);
+    desk_apply_all(&d);
+}
+
+static void put(const char *tube, unsigned n, uint32_t delay)
+{
+    run((struct cb_command){.op = CB_OP_USE, .tube = cb_span_str(tube)});
+    for (unsigned i = 0; i < n; i++) {
+        run((struct cb_command){.op = CB_OP_PUT, .delay = delay, .ttr = 1});
+    }
+}
+
+static void pass(unsigned ms)
+{
+    proposer_turn(d.p);
+    for (unsigned i = 0; i < ms; i++) {
+        desk_advance(&d, CB_NS_PER_MS);
+        desk_apply_all(&d);
+    }
+}
+
+static uint64_t ready(const char *tube)
+{
+    struct jsm_tube_view view;
+    assert_true(jsm_read_tube(d.machine, cb_span_str(tube), &view));
+    return view.ready;
+}
+
+static int setup_older(void **state)
+{
+    (void)state;
+    const struct cb_policy policy = {.pattern = cb_span_str("expiring"),
+                                     .values = {[CB_POLICY_EXPIRE] = {.is_set = true, .n = 1}}};
+    desk_start(&d, &s, &policy);
+    d.lacks_background_room = true;
+    return 0;
+}
+
+static int setup(void **state)
+{
+    const struct jsm_item raise = {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_ALLOWANCE};
+    setup_older(state);
+    jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = &raise, .n_items = 1});
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    desk_stop(&d, &s);
+    return 0;
+}
+
+static void a_flood_makes_no_other_timer_late(void **state)
+{
+    (void)state;
+    put("running", 1, 0);
+    put("flood", FLOOD, 1);
+    put("other", 1, 1);
+    run((struct cb_command){.op = CB_OP_RESERVE_JOB, .id = 1});
+    pass(1005);
+    assert_int_equal(ready("flood"), 1);
+    assert_int_equal(ready("other"), 1);
+    assert_int_equal(ready("running"), 1);
+}
+
+static void without_room_a_flood_gets_the_minimum(void **state)
+{
+    (void)state;
+    put("flood", FLOOD, 1);
+    unsigned n_entries = d.n_log;
+    pass(1200);
+    assert_in_range(d.n_log - n_entries, 5, 15);
+    put("other", FLOOD, 0);
+    assert_in_range(ready("flood"), 5, 15);
+    desk_read(&d, &s, 1, WIRE_READ_STATS, 0);
+    desk_apply_all(&d);
+    assert_non_null(desk_find_read(&s, 1));
+    d.lacks_background_room = false;
+    pass(1);
+    assert_int_equal(ready("flood"), FLOOD);
+}
+
+static void flooded_tubes_share_the_room(void **state)
+{
+    (void)state;
+    put("a", FLOOD, 1);
+    put("b", FLOOD, 1);
+    pass(1005);
+    d.lacks_background_room = false;
+    proposer_turn(d.p);
+    desk_apply(&d);
+    assert_int_equal(ready("a"), 1 + DESK_BACKGROUND_ROOM / 2);
+    assert_int_equal(ready("b"), 1 + DESK_BACKGROUND_ROOM / 2);
+}
+
+static void a_kick_is_complete_before_its_records_are(void **state)
+{
+    (void)state;
+    jsm_set_steps(d.machine, FLOOD / 2);
+    put("flood", FLOOD, 60);
+    run((struct cb_command){.op = CB_OP_KICK, .count = FLOOD});
+    assert_int_equal(ready("flood"), FLOOD);
+    pass(200);
+    assert_true(jsm_is_settling(d.machine));
+    d.lacks_background_room = false;
+    pass(200);
+    assert_false(jsm_is_settling(d.machine));
+}
+
+static void count_replies(void *owner, const struct cb_reply *replies, uint32_t n)
+{
+    *(uint32_t *)owner += replies != NULL ? n : 0;
+}
+
+static void expiry_and_large_calls_wait_for_room(void **state)
+{
+    (void)state;
+    static uint32_t n_replies;
+    struct cb_command commands[FLOOD];
+    for (unsigned i = 0; i < FLOOD; i++) {
+        commands[i] = (struct cb_command){.op = CB_OP_RAISE_NEXT_ID, .id = 1};
+    }
+    put("expiring", FLOOD, 0);
+    for (uint32_t n = 1; n <= FLOOD; n += FLOOD - 1) {
+        assert_int_equal(proposer_call(d.p, commands, NULL, n, count_replies, &n_replies, NULL),
+                         PROPOSER_CALL_TAKEN);
+        pass(1000);
+        assert_int_equal(n_replies, 1);
+    }
+    assert_int_equal(ready("expiring"), FLOOD);
+    d.lacks_background_room = false;
+    pass(100);
+    assert_int_equal(n_replies, 1 + FLOOD);
+    assert_int_equal(ready("expiring"), 0);
+}
+
+static void older_members_get_no_allowance(void **state)
+{
+    (void)state;
+    struct entry_header header;
+    put("flood", FLOOD, 1);
+    pass(1005);
+    assert_int_equal(ready("flood"), FLOOD);
+    assert_false(desk_entry(&d, d.n_log - 1, &header).allowance.is_set);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_flood_makes_no_other_timer_late),
+        TEST(without_room_a_flood_gets_the_minimum),
+        TEST(flooded_tubes_share_the_room),
+        TEST(a_kick_is_complete_before_its_records_are),
+        TEST(expiry_and_large_calls_wait_for_room),
+        cmocka_unit_test_setup_teardown(older_members_get_no_allowance, setup_older, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
