@@ -252,6 +252,10 @@ static void do_clock(struct sim *s)
     uint64_t by = sim_between(s, 0, is_back ? STEP_BACK_MAX_NS : STEP_ON_MAX_NS);
     n->wall_offset_ns += is_back ? -(int64_t)by : (int64_t)by;
     n->wall_stepped_on_ns += is_back ? 0 : by;
+    if (sim_has(s, SIM_FAULT_CRASH_ALL) && !is_back) { /* only then are wall clocks used */
+        s->faults_so_far |= 1u << SIM_FAULT_CRASH_ALL;
+        do_crash_all(s);
+    }
 }
 
 /* Releases up to 0.3.0 let libraft choose, and do not wait for the successor's log. */
