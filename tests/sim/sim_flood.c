@@ -26,7 +26,7 @@ static void check_changes(struct sim_node *n, bool is_own, const struct jsm *mac
     n->flood.state_digest = jsm_state_digest(machine);
 }
 
-/* An entry that the log refuses keeps its allowance and gets a later stamp, so one gap is no stall. */
+/* A refused entry keeps its allowance and gets a later stamp, so one gap is no stall. */
 static void check_progress(struct sim_node *n, const struct entry_header *h, const struct jsm *m)
 {
     struct sim_flood *f = &n->flood;

@@ -223,8 +223,8 @@ static bool must_wait(void *data)
            replica_has_deferred(c->replica) || c->handover.reason != HANDOVER_NONE;
 }
 
-/* An entry gets only a part of a commit's share, because a follower reports late that it is busy. */
-static uint64_t background_room(void *data)
+/* An entry gets a part of a commit's share, because a follower reports late that it is busy. */
+static uint64_t background_capacity(void *data)
 {
     const struct core *c = data;
     uint64_t max = core_flush_background_max(c);
@@ -332,7 +332,7 @@ void core_log_env(struct core *c, struct proposer_env *out)
         .append = append,
         .confirm = confirm,
         .must_wait = must_wait,
-        .background_room = background_room,
+        .background_capacity = background_capacity,
         .unstored = unstored,
         .send = c->env.stream_send,
         .can_send = c->env.stream_can_send,

@@ -28,10 +28,10 @@ struct term {
     bool restarts_clock;  /* the next entry has a JSM_ITEM_CLOCK */
     uint64_t chore_batch; /* the last entry that expired jobs or did other chores of policies */
     struct {
-        uint64_t room;    /* as proposer_env.background_room, in this turn */
-        uint64_t batch;   /* the last entry that got that room */
-        uint64_t at_ns;   /* when an allowance was last above 0 */
-        uint32_t sources; /* as jsm_work, of the last entry that had any */
+        uint64_t capacity; /* as proposer_env.background_capacity, in this turn */
+        uint64_t batch;    /* the last entry that got that capacity */
+        uint64_t at_ns;    /* when an allowance was last above 0 */
+        uint32_t sources;  /* as jsm_work, of the last entry that had any */
     } background;
 };
 

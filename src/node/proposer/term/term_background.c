@@ -2,8 +2,8 @@
  * capacity to clients (ADR 40). */
 #include "node/proposer/term/term_internal.h"
 
-/* Without room, each source still gets one step this often, so that a tube with few delays does not
- * wait for a commit. The second time is added for each source, and so limits their total. */
+/* Without capacity, each source still gets one step this often, so that a tube with few delays
+ * does not wait for a commit. The second time is added for each source, to limit their total. */
 #define MINIMUM_EVERY_NS (20 * CB_NS_PER_MS)
 #define MINIMUM_SOURCE_NS (CB_NS_PER_MS / 2)
 
@@ -20,21 +20,21 @@ static bool is_work_left(const struct term *t)
 void term_background_check(struct term *t)
 {
     const struct proposer_env *env = &t->ctx->env;
-    t->background.room = has_allowances(t) ? env->background_room(env->data) : UINT64_MAX;
-    sessions_hold_calls(t->sessions, t->background.room == 0);
+    t->background.capacity = has_allowances(t) ? env->background_capacity(env->data) : UINT64_MAX;
+    sessions_hold_calls(t->sessions, t->background.capacity == 0);
 }
 
-/* The room does not show the entries in flight, so only one of them continues a flood. */
-static bool has_room(const struct term *t)
+/* The capacity does not show the entries in flight, so only one of them continues a flood. */
+static bool has_capacity(const struct term *t)
 {
-    return t->background.room > 0 &&
+    return t->background.capacity > 0 &&
            (pipeline_is_applied(t->pipeline, t->background.batch) || !is_work_left(t));
 }
 
 uint64_t term_background_next_ns(const struct term *t)
 {
     uint64_t pause_ns = MINIMUM_EVERY_NS + t->background.sources * MINIMUM_SOURCE_NS;
-    return has_room(t) ? 0 : t->background.at_ns + pause_ns;
+    return has_capacity(t) ? 0 : t->background.at_ns + pause_ns;
 }
 
 void term_background_allow(struct term *t, struct draft *d, uint64_t now_ns)
@@ -44,7 +44,7 @@ void term_background_allow(struct term *t, struct draft *d, uint64_t now_ns)
         return;
     }
     /* Half of the steps remain for the timers behind the floods. */
-    uint64_t steps = has_room(t) ? cb_min(t->background.room, CB_DUE_PER_ENTRY_MAX / 2) : 0;
+    uint64_t steps = has_capacity(t) ? cb_min(t->background.capacity, CB_DUE_PER_ENTRY_MAX / 2) : 0;
     uint64_t sources = is_work_left(t) ? cb_max(t->background.sources, 1) : 1;
     d->allowance.steps = (uint16_t)cb_max(steps / sources, 1);
     t->background.batch = steps > 0 ? d->batch : t->background.batch;

@@ -10,7 +10,7 @@
 /* One entry of chores is in flight at a time, so that no job is named twice. */
 static uint64_t chore_due_ns(const struct term *t)
 {
-    bool may_start = pipeline_is_applied(t->pipeline, t->chore_batch) && t->background.room > 0;
+    bool may_start = pipeline_is_applied(t->pipeline, t->chore_batch) && t->background.capacity > 0;
     return may_start ? jsm_next_chore_ns(t->ctx->machine) : JSM_NEVER;
 }
 
@@ -60,7 +60,7 @@ static void add_chores(struct term *t, struct draft *d, uint64_t stamp_ns)
     }
     uint64_t ids[OVERDUE_MAX];
     uint32_t n = jsm_read_overdue(t->ctx->machine, stamp_ns, ids,
-                                  (uint32_t)cb_min(t->background.room, OVERDUE_MAX));
+                                  (uint32_t)cb_min(t->background.capacity, OVERDUE_MAX));
     for (uint32_t i = 0; i < n; i++) {
         entry_builder_add(&d->builder,
                           &(struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB, .number = ids[i]});

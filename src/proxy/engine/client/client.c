@@ -50,7 +50,7 @@ static bool must_yield(const struct engine_client *c)
     enum { WORKER_REQUESTS = 4 };
     const struct engine *e = c->engine;
     return c->n_in[SLOT_REQUESTED] >= (c->conn.role == SESSION_WORKER ? WORKER_REQUESTS : 1) &&
-           session_pipeline_room(e->session) <= e->kept_room;
+           session_pipeline_capacity(e->session) <= e->kept_capacity;
 }
 
 static bool can_take(struct engine_client *c)

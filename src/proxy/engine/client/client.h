@@ -151,7 +151,7 @@ struct engine {
 
     struct cb_list clients, blocked, entering, lingering;
     struct cb_list yielding; /* clients that pipeline, and wait for their turn */
-    uint64_t kept_room; /* of session_pipeline_room: what the current turn leaves to the next */
+    uint64_t kept_capacity;  /* of session_pipeline_capacity: what this turn leaves to the next */
     uint32_t n_clients;
     uint64_t linger_poll_ns, jobs_check_ns, sweep_ns;
     struct engine_namespace *namespaces;

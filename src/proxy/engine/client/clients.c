@@ -109,12 +109,13 @@ void clients_unblock(struct engine *e)
         client_run(CB_CONTAINER(first, struct engine_client, blocked));
     }
     const uint64_t turn_bytes = 32 * CB_KIB;
-    while ((first = cb_list_first(&e->yielding)) != NULL && session_pipeline_room(e->session) > 0) {
-        e->kept_room = cb_excess(session_pipeline_room(e->session), turn_bytes);
+    while ((first = cb_list_first(&e->yielding)) != NULL &&
+           session_pipeline_capacity(e->session) > 0) {
+        e->kept_capacity = cb_excess(session_pipeline_capacity(e->session), turn_bytes);
         cb_list_remove(first);
         client_run(CB_CONTAINER(first, struct engine_client, blocked));
     }
-    e->kept_room = 0;
+    e->kept_capacity = 0;
 }
 
 void clients_tick(struct engine *e)

@@ -96,7 +96,7 @@ bool session_is_idle(const struct session *s);
 /* Returns true if there is room for one more command. The end of a connection needs none. */
 bool session_has_room(const struct session *s);
 /* Returns the bytes of requests beyond which a further one would only wait behind the others. */
-uint64_t session_pipeline_room(const struct session *s);
+uint64_t session_pipeline_capacity(const struct session *s);
 /* Returns true if a leader is known to serve the session, so that a change will soon reach it. */
 bool session_is_served(const struct session *s);
 /* Returns when the last message was sent that the leader has confirmed. */

@@ -119,7 +119,7 @@ bool session_has_room(const struct session *s)
 }
 
 /* In an outage commands are still read, so that the close of a client behind them is noticed. */
-uint64_t session_pipeline_room(const struct session *s)
+uint64_t session_pipeline_capacity(const struct session *s)
 {
     if (s->state != SESSION_SERVING) {
         return UINT64_MAX;

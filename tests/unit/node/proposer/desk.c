@@ -41,10 +41,10 @@ static uint64_t unstored(void *data)
     return d->n_unstored;
 }
 
-static uint64_t background_room(void *data)
+static uint64_t background_capacity(void *data)
 {
     const struct desk *d = data;
-    return d->lacks_background_room ? 0 : DESK_BACKGROUND_ROOM;
+    return d->lacks_background_capacity ? 0 : DESK_BACKGROUND_CAPACITY;
 }
 
 static bool must_wait(void *data)
@@ -196,7 +196,7 @@ static void make_proposer(struct desk *d)
                                      .append = append,
                                      .confirm = confirm,
                                      .must_wait = must_wait,
-                                     .background_room = background_room,
+                                     .background_capacity = background_capacity,
                                      .unstored = unstored,
                                      .send = send,
                                      .can_send = can_send,

@@ -12,7 +12,7 @@
 #define DESK_MESSAGES_MAX 1024
 #define DESK_BODIES_MAX 256
 #define DESK_SELF 2
-#define DESK_BACKGROUND_ROOM 8
+#define DESK_BACKGROUND_CAPACITY 8
 #define DESK_TIMEOUT_NS (30 * CB_NS_PER_S)
 
 struct desk_message {
@@ -52,7 +52,7 @@ struct desk {
     uint32_t n_others; /* members, for the next process */
     enum proposer_append append_result;
     bool store_is_behind;
-    bool lacks_background_room;
+    bool lacks_background_capacity;
     uint64_t n_unstored; /* entries that wait for the leader's disk */
     bool can_confirm;    /* the other members can be asked who leads */
     uint64_t round;      /* the last one that they were asked in */

@@ -1,4 +1,4 @@
-/* Background work takes only the room that the store has for it, and delays nothing else. */
+/* Background work takes only the capacity that it is given, and delays nothing else. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -48,7 +48,7 @@ static int setup_older(void **state)
     const struct cb_policy policy = {.pattern = cb_span_str("expiring"),
                                      .values = {[CB_POLICY_EXPIRE] = {.is_set = true, .n = 1}}};
     desk_start(&d, &s, &policy);
-    d.lacks_background_room = true;
+    d.lacks_background_capacity = true;
     return 0;
 }
 
@@ -80,7 +80,7 @@ static void a_flood_makes_no_other_timer_late(void **state)
     assert_int_equal(ready("running"), 1);
 }
 
-static void without_room_a_flood_gets_the_minimum(void **state)
+static void without_capacity_a_flood_gets_the_minimum(void **state)
 {
     (void)state;
     put("flood", FLOOD, 1);
@@ -92,22 +92,22 @@ static void without_room_a_flood_gets_the_minimum(void **state)
     desk_read(&d, &s, 1, WIRE_READ_STATS, 0);
     desk_apply_all(&d);
     assert_non_null(desk_find_read(&s, 1));
-    d.lacks_background_room = false;
+    d.lacks_background_capacity = false;
     pass(1);
     assert_int_equal(ready("flood"), FLOOD);
 }
 
-static void flooded_tubes_share_the_room(void **state)
+static void flooded_tubes_share_the_capacity(void **state)
 {
     (void)state;
     put("a", FLOOD, 1);
     put("b", FLOOD, 1);
     pass(1005);
-    d.lacks_background_room = false;
+    d.lacks_background_capacity = false;
     proposer_turn(d.p);
     desk_apply(&d);
-    assert_int_equal(ready("a"), 1 + DESK_BACKGROUND_ROOM / 2);
-    assert_int_equal(ready("b"), 1 + DESK_BACKGROUND_ROOM / 2);
+    assert_int_equal(ready("a"), 1 + DESK_BACKGROUND_CAPACITY / 2);
+    assert_int_equal(ready("b"), 1 + DESK_BACKGROUND_CAPACITY / 2);
 }
 
 static void a_kick_is_complete_before_its_records_are(void **state)
@@ -119,7 +119,7 @@ static void a_kick_is_complete_before_its_records_are(void **state)
     assert_int_equal(ready("flood"), FLOOD);
     pass(200);
     assert_true(jsm_is_settling(d.machine));
-    d.lacks_background_room = false;
+    d.lacks_background_capacity = false;
     pass(200);
     assert_false(jsm_is_settling(d.machine));
 }
@@ -129,7 +129,7 @@ static void count_replies(void *owner, const struct cb_reply *replies, uint32_t 
     *(uint32_t *)owner += replies != NULL ? n : 0;
 }
 
-static void expiry_and_large_calls_wait_for_room(void **state)
+static void expiry_and_large_calls_wait_for_capacity(void **state)
 {
     (void)state;
     static uint32_t n_replies;
@@ -145,7 +145,7 @@ static void expiry_and_large_calls_wait_for_room(void **state)
         assert_int_equal(n_replies, 1);
     }
     assert_int_equal(ready("expiring"), FLOOD);
-    d.lacks_background_room = false;
+    d.lacks_background_capacity = false;
     pass(100);
     assert_int_equal(n_replies, 1 + FLOOD);
     assert_int_equal(ready("expiring"), 0);
@@ -167,10 +167,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_flood_makes_no_other_timer_late),
-        TEST(without_room_a_flood_gets_the_minimum),
-        TEST(flooded_tubes_share_the_room),
+        TEST(without_capacity_a_flood_gets_the_minimum),
+        TEST(flooded_tubes_share_the_capacity),
         TEST(a_kick_is_complete_before_its_records_are),
-        TEST(expiry_and_large_calls_wait_for_room),
+        TEST(expiry_and_large_calls_wait_for_capacity),
         cmocka_unit_test_setup_teardown(older_members_get_no_allowance, setup_older, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

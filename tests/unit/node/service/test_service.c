@@ -45,7 +45,7 @@ static uint64_t unstored(void *data)
     return 0;
 }
 
-static uint64_t background_room(void *data)
+static uint64_t background_capacity(void *data)
 {
     (void)data;
     return CB_DUE_PER_ENTRY_MAX;
@@ -168,7 +168,7 @@ static int setup(void **state)
     const struct proposer_env env = {.clock = cb_clock_system(),
                                      .append = append,
                                      .must_wait = must_wait,
-                                     .background_room = background_room,
+                                     .background_capacity = background_capacity,
                                      .unstored = unstored,
                                      .send = service_stream_send,
                                      .can_send = service_stream_can_send,
