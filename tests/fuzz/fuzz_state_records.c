@@ -3,6 +3,7 @@
  * a record is one byte each for its kind and the two numbers of its key, then its value. */
 #include "fuzz/pieces.h"
 #include "node/jsm/jsm_group.h"
+#include "node/jsm/jsm_stream.h"
 #include "node/store/store_dump.h"
 #include "support/jsm_check.h"
 
@@ -48,7 +49,10 @@ static enum store_result load(struct cb_span dump, size_t step)
     struct store_error err;
     struct cb_span key, value;
     enum store_result r = STORE_MORE;
-    bool has_header = false, ok = true;
+    bool has_header = false, ok = true, is_streamed = true;
+    struct jsm_stream stream;
+    struct jsm_job_view job;
+    jsm_stream_init(&stream);
     jsm_keep_bodies(m, step % 2);
     store_dump_reader_init(&reader);
     for (size_t at = 0; at < dump.len && r == STORE_MORE; at += step) {
@@ -59,12 +63,18 @@ static enum store_result load(struct cb_span dump, size_t step)
         while (r == STORE_OK) {
             r = store_dump_read_record(&reader, &key, &value, &err);
             ok = ok && (r != STORE_OK || jsm_load_record(m, key, value) == JSM_LOAD_OK);
+            is_streamed =
+                is_streamed && (r != STORE_OK || jsm_stream_record(&stream, key, value, &job));
         }
     }
     if (ok && jsm_load_done(m) == JSM_LOAD_OK) {
         jsm_check_or_die(m, JSM_CHECK_STRUCTURE);
         read_state(m);
     }
+    if (is_streamed) {
+        (void)!jsm_stream_done(&stream, jsm_state_digest(m));
+    }
+    jsm_stream_fini(&stream);
     store_dump_reader_fini(&reader);
     jsm_destroy(m);
     return r;

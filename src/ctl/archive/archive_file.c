@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <unistd.h>
 #include <zlib.h>
 
@@ -231,6 +232,19 @@ void archive_file_omit_policies(struct archive_sink *s)
 
 /* ---- reading ---- */
 
+/* The end of a part. The header's comes first. */
+struct bookmark {
+    uint64_t last_id, at;
+    uLong crc;
+};
+
+struct archive_reader {
+    struct file file;
+    struct cb_buf bookmarks;
+    struct cb_reader part, rest; /* the part of the last body, and what follows that body */
+    struct archive_job job;
+};
+
 static bool damaged(const struct file *f, const char *how)
 {
     return CB_FAIL(f->error,
@@ -398,12 +412,20 @@ static bool read_job(struct file *f, struct cb_reader *r, uint64_t next_id, stru
     return inspect_extras(f, job->extras) || unreadable(f, "job fields");
 }
 
-static bool read_jobs(struct file *f, uint64_t next_id, struct archive_sink *sink)
+static bool read_next_part(struct archive_reader *a, uint64_t last_id, struct cb_reader *out)
 {
+    const struct bookmark mark = {last_id, a->file.at, a->file.crc};
+    cb_buf_append(&a->bookmarks, &mark, sizeof(mark));
+    return read_part(&a->file, out);
+}
+
+static bool read_jobs(struct archive_reader *a, uint64_t next_id, struct archive_sink *sink)
+{
+    struct file *f = &a->file;
     struct cb_reader r = {0};
     struct archive_job job = {0};
     bool is_after_jobs = false;
-    while (read_part(f, &r)) {
+    while (read_next_part(a, job.id, &r)) {
         if (cb_reader_done(&r)) {
             return read_end(f);
         }
@@ -425,15 +447,71 @@ static bool read_jobs(struct file *f, uint64_t next_id, struct archive_sink *sin
     return false;
 }
 
-bool archive_file_read(FILE *in, const char *name, struct archive_sink *sink, struct cb_buf *error)
+struct archive_reader *archive_reader_create(FILE *in, const char *name, struct cb_buf *error)
 {
-    struct file f = {.stream = in, .name = name, .error = error};
+    struct archive_reader *a = cb_malloc(sizeof(*a));
+    *a = (struct archive_reader){.file = {.stream = in, .name = name, .error = error}};
+    return a;
+}
+
+void archive_reader_destroy(struct archive_reader *a)
+{
+    cb_buf_fini(&a->file.plain);
+    cb_buf_fini(&a->file.packed);
+    cb_buf_fini(&a->bookmarks);
+    cb_free(a);
+}
+
+bool archive_reader_read(struct archive_reader *a, struct archive_sink *sink)
+{
+    struct file *f = &a->file;
     struct cb_reader r = {0};
     struct archive_head head;
-    bool ok = read_magic(&f) && read_part(&f, &r) &&
-              (decode_head(&r, &head) || damaged(&f, "its header is invalid")) &&
-              sink->begin(sink, &head) && read_jobs(&f, head.next_id, sink);
-    cb_buf_fini(&f.plain);
-    cb_buf_fini(&f.packed);
+    return read_magic(f) && read_part(f, &r) &&
+           (decode_head(&r, &head) || damaged(f, "its header is invalid")) &&
+           sink->begin(sink, &head) && read_jobs(a, head.next_id, sink);
+}
+
+bool archive_file_read(FILE *in, const char *name, struct archive_sink *sink, struct cb_buf *error)
+{
+    struct archive_reader *a = archive_reader_create(in, name, error);
+    bool ok = archive_reader_read(a, sink);
+    archive_reader_destroy(a);
     return ok;
+}
+
+/* Compares an id with those between a bookmark and the next one. */
+static int compare_with_part(const void *key, const void *bookmark)
+{
+    const uint64_t *id = key;
+    const struct bookmark *mark = bookmark;
+    return *id <= mark[0].last_id ? -1 : *id > mark[1].last_id;
+}
+
+bool archive_reader_body(struct archive_reader *a, uint64_t id, size_t len, struct cb_span *out)
+{
+    struct file *f = &a->file;
+    const struct bookmark *all = (void *)a->bookmarks.base;
+    size_t n_parts = cb_buf_len(&a->bookmarks) / sizeof(*all) - 1;
+    const struct bookmark *mark = bsearch(&id, all, n_parts, sizeof(*all), compare_with_part);
+    CB_ASSERT(mark != NULL);
+    bool ok = true;
+    bool is_other_part = mark->at != f->part_at;
+    if (is_other_part) {
+        f->part = (uint64_t)(mark - all) + 1;
+        f->at = mark->at;
+        f->crc = mark->crc;
+        ok = fseeko(f->stream, (off_t)mark->at, SEEK_SET) == 0
+                 ? read_part(f, &a->part)
+                 : archive_fail_errno(f->error, "read", f->name);
+    }
+    if (is_other_part || id < a->job.id) {
+        a->rest = a->part;
+        a->job.id = 0;
+    }
+    while (ok && a->job.id < id) {
+        ok = read_job(f, &a->rest, id + 1, &a->job);
+    }
+    *out = a->job.body;
+    return ok && (out->len == len || damaged(f, "it has changed"));
 }

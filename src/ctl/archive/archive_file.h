@@ -19,4 +19,14 @@ void archive_file_omit_policies(struct archive_sink *s);
 CB_MUST_USE bool
 archive_file_read(FILE *in, const char *name, struct archive_sink *sink, struct cb_buf *error);
 
+/* Reads a file in the same way, and can then read single bodies again. */
+struct archive_reader;
+
+struct archive_reader *archive_reader_create(FILE *in, const char *name, struct cb_buf *error);
+void archive_reader_destroy(struct archive_reader *a);
+CB_MUST_USE bool archive_reader_read(struct archive_reader *a, struct archive_sink *sink);
+/* Sets `out` to the body of a job that the sink has got, which is borrowed until the next call. */
+CB_MUST_USE bool
+archive_reader_body(struct archive_reader *a, uint64_t id, size_t len, struct cb_span *out);
+
 #endif

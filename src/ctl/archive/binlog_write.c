@@ -90,5 +90,5 @@ struct archive_sink *binlog_sink(const char *dir, struct cb_buf *error)
     struct writer *w = cb_malloc(sizeof(*w));
     *w = (struct writer){
         .sink = {.begin = on_begin, .job = on_job, .end = on_end}, .dir = dir, .error = error};
-    return kick_order_sink(&w->sink, error); /* beanstalkd kicks in the order of the file */
+    return kick_order_sink(&w->sink, false, error); /* beanstalkd kicks in the order of the file */
 }

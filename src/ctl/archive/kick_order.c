@@ -12,16 +12,16 @@
 enum stage { STAGE_AT_ONCE, STAGE_BURIED, STAGE_PLACED, STAGE_NOT_DUE };
 
 struct held {
-    enum stage stage;
-    uint64_t rank, id;
-    size_t at, len; /* of its record in the file */
+    uint64_t rank;
+    uint64_t stage : 2, at : 62; /* `at` is its offset in the file */
 };
 
 struct kick_order {
     struct archive_sink sink;
     struct archive_sink *next;
     struct cb_buf *error;
-    FILE *file; /* of binlog records, each followed by the extras; NULL until the first held job */
+    bool has_groups;
+    FILE *file; /* a length, a binlog record and the extras of each held job; NULL: there is none */
     size_t file_len;
     struct cb_buf record;
     struct cb_buf held; /* of struct held */
@@ -33,13 +33,13 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
     return k->next->begin(k->next, head);
 }
 
-static struct held order_of(const struct archive_job *job)
+static struct held order_of(const struct kick_order *k, const struct archive_job *job)
 {
     struct cb_extras x;
     if (job->state == CB_STATE_BURIED) {
         return (struct held){.stage = STAGE_BURIED, .rank = job->rank};
     }
-    if (!cb_extras_decode(job->extras, &x) || x.group.len == 0) {
+    if (!k->has_groups || !cb_extras_decode(job->extras, &x) || x.group.len == 0) {
         return (struct held){.stage = STAGE_AT_ONCE};
     }
     return x.place != 0 ? (struct held){.stage = STAGE_PLACED, .rank = x.place}
@@ -49,7 +49,7 @@ static struct held order_of(const struct archive_job *job)
 static bool on_job(struct archive_sink *s, const struct archive_job *job)
 {
     struct kick_order *k = CB_CONTAINER(s, struct kick_order, sink);
-    struct held b = order_of(job);
+    struct held b = order_of(k, job);
     if (b.stage == STAGE_AT_ONCE) {
         return k->next->job(k->next, job);
     }
@@ -62,16 +62,16 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     cb_buf_clear(&k->record);
     binlog_record_encode(job, &k->record);
     cb_buf_append(&k->record, job->extras.ptr, job->extras.len);
-    b.id = job->id;
-    b.at = k->file_len;
-    b.len = cb_buf_len(&k->record);
+    b.at = k->file_len & (UINT64_MAX >> 2);
+    size_t len = cb_buf_len(&k->record);
     cb_buf_append(&k->held, &b, sizeof(b));
-    k->file_len += b.len;
-    return fwrite(cb_buf_span(&k->record).ptr, b.len, 1, k->file) == 1 ||
+    k->file_len += sizeof(len) + len;
+    return (fwrite(&len, sizeof(len), 1, k->file) == 1 &&
+            fwrite(cb_buf_span(&k->record).ptr, len, 1, k->file) == 1) ||
            archive_fail_temporary(k->error);
 }
 
-/* The id breaks ties, so that every run yields the same order. */
+/* The order of arrival breaks ties, so that every run yields the same order. */
 static int by_rank(const void *a, const void *b)
 {
     const struct held *x = a;
@@ -80,17 +80,21 @@ static int by_rank(const void *a, const void *b)
         return x->stage < y->stage ? -1 : 1;
     }
     return x->rank != y->rank ? (x->rank > y->rank) - (x->rank < y->rank)
-                              : (x->id > y->id) - (x->id < y->id);
+                              : (x->at > y->at) - (x->at < y->at);
 }
 
 static bool pass_one(struct kick_order *k, const struct held *b)
 {
     struct archive_job job;
-    cb_buf_clear(&k->record);
-    uint8_t *bytes = cb_buf_reserve(&k->record, b->len);
-    struct cb_span record = cb_span(bytes, b->len);
+    size_t len;
     errno = EIO; /* for a short read */
-    if (pread(fileno(k->file), bytes, b->len, (off_t)b->at) != (ssize_t)b->len ||
+    if (pread(fileno(k->file), &len, sizeof(len), (off_t)b->at) != sizeof(len)) {
+        return archive_fail_temporary(k->error);
+    }
+    cb_buf_clear(&k->record);
+    uint8_t *bytes = cb_buf_reserve(&k->record, len);
+    struct cb_span record = cb_span(bytes, len);
+    if (pread(fileno(k->file), bytes, len, (off_t)(b->at + sizeof(len))) != (ssize_t)len ||
         binlog_record_decode(&record, &job) != BINLOG_JOB) {
         return archive_fail_temporary(k->error);
     }
@@ -124,10 +128,13 @@ static bool on_end(struct archive_sink *s, bool is_whole)
     return ok;
 }
 
-struct archive_sink *kick_order_sink(struct archive_sink *next, struct cb_buf *error)
+struct archive_sink *
+kick_order_sink(struct archive_sink *next, bool has_groups, struct cb_buf *error)
 {
     struct kick_order *k = cb_malloc(sizeof(*k));
-    *k = (struct kick_order){
-        .sink = {.begin = on_begin, .job = on_job, .end = on_end}, .next = next, .error = error};
+    *k = (struct kick_order){.sink = {.begin = on_begin, .job = on_job, .end = on_end},
+                             .next = next,
+                             .error = error,
+                             .has_groups = has_groups};
     return &k->sink;
 }

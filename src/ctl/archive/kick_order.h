@@ -2,7 +2,7 @@
  * jobs, and passes them in the order of kicks. The other jobs that have a group follow in their
  * order, so that a worker never gets one before the job that it must wait for has arrived.
  *
- * Owns:     a temporary file with the held jobs, and 40 bytes of memory for each of them. Ending it
+ * Owns:     a temporary file with the held jobs, and 16 bytes of memory for each of them. Ending it
  *           ends the next sink.
  * Threads:  one.
  * Errors:   as archive.h. */
@@ -11,6 +11,8 @@
 
 #include "ctl/archive/archive.h"
 
-struct archive_sink *kick_order_sink(struct archive_sink *next, struct cb_buf *error);
+/* Unless the destination `has_groups`, only buried jobs are held. */
+struct archive_sink *
+kick_order_sink(struct archive_sink *next, bool has_groups, struct cb_buf *error);
 
 #endif

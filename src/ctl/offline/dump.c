@@ -5,7 +5,7 @@
 
 #include "common/base/cb_mem.h"
 #include "ctl/offline/machine.h"
-#include "node/jsm/jsm_seed.h"
+#include "node/jsm/jsm_stream.h"
 #include "node/store/store_dump.h"
 
 struct dump {
@@ -14,7 +14,7 @@ struct dump {
     struct cb_buf *error;
     struct store_dump_reader reader;
     struct store_meta meta;
-    struct jsm *machine;
+    struct jsm_stream state;
     uint64_t jobs;
     bool has_meta, has_begun, is_stale;
 };
@@ -23,12 +23,8 @@ struct dump *
 dump_create(uint64_t cluster, uint64_t now_ns, struct archive_sink *sink, struct cb_buf *error)
 {
     struct dump *d = cb_malloc(sizeof(*d));
-    *d = (struct dump){.cluster = cluster,
-                       .now_ns = now_ns,
-                       .sink = sink,
-                       .error = error,
-                       .machine = jsm_create()};
-    jsm_keep_bodies(d->machine, MACHINE_NO_BODIES);
+    *d = (struct dump){.cluster = cluster, .now_ns = now_ns, .sink = sink, .error = error};
+    jsm_stream_init(&d->state);
     store_dump_reader_init(&d->reader);
     return d;
 }
@@ -41,7 +37,7 @@ void dump_set_stale(struct dump *d)
 void dump_destroy(struct dump *d)
 {
     store_dump_reader_fini(&d->reader);
-    jsm_destroy(d->machine);
+    jsm_stream_fini(&d->state);
     cb_free(d);
 }
 
@@ -62,13 +58,13 @@ static bool begin(struct dump *d)
     const struct archive_head head = {.cluster = d->cluster,
                                       .index = d->meta.index,
                                       .taken_ns = d->is_stale ? wall_ns(d) : d->now_ns,
-                                      .next_id = jsm_read_next_id(d->machine)};
-    return machine_give_head(d->machine, wall_ns(d), head, d->sink);
+                                      .next_id = jsm_read_next_id(d->state.machine)};
+    return machine_give_head(d->state.machine, wall_ns(d), head, d->sink);
 }
 
 static bool unsound(const struct dump *d)
 {
-    if (jsm_level(d->machine) > JSM_LEVEL_MAX) {
+    if (jsm_level(d->state.machine) > JSM_LEVEL_MAX) {
         return CB_FAIL(d->error,
                        "the cluster is newer than this tool; use the tool of its release");
     }
@@ -78,22 +74,20 @@ static bool unsound(const struct dump *d)
 static bool take(struct dump *d, struct cb_span key, struct cb_span value)
 {
     struct jsm_job_view job;
-    if (jsm_load_record(d->machine, key, value) != JSM_LOAD_OK) {
+    if (!jsm_stream_record(&d->state, key, value, &job)) {
         return unsound(d);
     }
-    if (!jsm_read_job(d->machine, jsm_seed_body_id(key), &job)) {
+    if (job.id == 0) {
         return true;
     }
-    job.body = value;
     d->jobs++;
-    return begin(d) && machine_give_job(d->machine, wall_ns(d), &job, d->sink);
+    return begin(d) && machine_give_job(d->state.machine, wall_ns(d), &job, d->sink);
 }
 
 static bool finish(struct dump *d)
 {
-    bool is_sound = jsm_load_done(d->machine) == JSM_LOAD_OK &&
-                    jsm_state_digest(d->machine) == d->meta.state_digest;
-    return is_sound ? begin(d) && machine_give_tail(d->machine, d->sink) : unsound(d);
+    bool is_sound = jsm_stream_done(&d->state, d->meta.state_digest);
+    return is_sound ? begin(d) && machine_give_tail(d->state.machine, d->sink) : unsound(d);
 }
 
 uint64_t dump_jobs(const struct dump *d)

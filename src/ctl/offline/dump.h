@@ -1,7 +1,6 @@
-/* A node's state as it travels (store_dump.h), turned into jobs while it arrives. The records are
- * loaded and checked as a node would; bodies pass through and take no memory.
+/* A node's state as it travels (store_dump.h), turned into jobs while it arrives.
  *
- * Owns:     a job machine.
+ * Owns:     a stream of jsm_stream.h.
  * Threads:  one.
  * Errors:   as archive.h. */
 #ifndef CB_CTL_OFFLINE_DUMP_H

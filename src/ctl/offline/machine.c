@@ -3,8 +3,6 @@
 #include "common/base/cb_caps.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
-#include "ctl/archive/archive_file.h"
-#include "ctl/archive/scope.h"
 #include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
@@ -143,6 +141,9 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
         jsm_seed_level(b->machine, JSM_LEVEL_ORDER, CB_VERSION);
     }
     jsm_seed_job(b->machine, &view, job->rank);
+    if (b->evicts_bodies) {
+        jsm_seed_evict(b->machine, job->id);
+    }
     return true;
 }
 
@@ -187,22 +188,4 @@ struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns)
                                            .caps = on_caps},
                                   .now_ns = now_ns};
     return &b->sink;
-}
-
-struct jsm *machine_of_file(const char *path, struct cb_span ns, struct cb_buf *error)
-{
-    FILE *in = fopen(path, "re");
-    if (in == NULL) {
-        archive_fail_errno(error, "open", path);
-        return NULL;
-    }
-    struct machine_builder b;
-    struct scope scope;
-    struct archive_sink *sink = scope_sink(&scope, ns, SCOPE_STRIP, machine_sink(&b, 0));
-    bool ok = sink->end(sink, archive_file_read(in, path, sink, error));
-    (void)fclose(in);
-    if (!ok && b.machine != NULL) {
-        jsm_destroy(b.machine);
-    }
-    return ok ? b.machine : NULL;
 }

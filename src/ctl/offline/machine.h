@@ -44,12 +44,10 @@ struct machine_builder {
     uint64_t now_ns;
     struct jsm *machine; /* NULL until the sink has begun */
     struct cb_buf pauses;
+    bool evicts_bodies; /* the caller may set it; see jsm_seed_evict */
 };
 
 /* `now_ns` 0: the moment of the archive. */
 struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns);
-/* A backup file as of its moment, bodies included. Unless `ns` is empty, the machine has only that
- * namespace, under the names inside it. NULL: see `error`. */
-struct jsm *machine_of_file(const char *path, struct cb_span ns, struct cb_buf *error);
 
 #endif

@@ -1,24 +1,48 @@
 #include "ctl/offline/pages.h"
 
 #include "common/base/cb_mem.h"
+#include "ctl/archive/archive_file.h"
+#include "ctl/archive/scope.h"
 #include "ctl/offline/machine.h"
 #include "node/jobs/jobs_page.h"
 
 struct pages {
+    FILE *in;
+    struct archive_reader *reader;
     struct jsm *machine;
     struct cb_buf *error;
     struct cb_buf reply;
+    bool has_failed; /* to read a body */
 };
 
 struct pages *pages_open(const char *file, const char *ns, struct cb_buf *error)
 {
-    struct jsm *machine = machine_of_file(file, cb_span_str(ns != NULL ? ns : ""), error);
-    if (machine == NULL) {
+    FILE *in = fopen(file, "re");
+    if (in == NULL) {
+        archive_fail_errno(error, "open", file);
         return NULL;
     }
     struct pages *p = cb_malloc(sizeof(*p));
-    *p = (struct pages){.machine = machine, .error = error};
-    return p;
+    *p = (struct pages){.in = in, .reader = archive_reader_create(in, file, error), .error = error};
+    struct machine_builder b;
+    struct scope scope;
+    struct archive_sink *sink =
+        scope_sink(&scope, cb_span_str(ns != NULL ? ns : ""), SCOPE_STRIP, machine_sink(&b, 0));
+    b.evicts_bodies = ftello(in) == 0; /* a pipe cannot be read again */
+    bool ok = sink->end(sink, archive_reader_read(p->reader, sink));
+    p->machine = b.machine;
+    if (!ok) {
+        pages_close(p);
+    }
+    return ok ? p : NULL;
+}
+
+static enum proposer_body
+read_body(void *pages, const struct proposer_body_ask *ask, struct cb_span *out)
+{
+    struct pages *p = pages;
+    p->has_failed = p->has_failed || !archive_reader_body(p->reader, ask->job, ask->len, out);
+    return p->has_failed ? PROPOSER_BODY_GONE : PROPOSER_BODY_HERE;
 }
 
 static bool
@@ -33,9 +57,10 @@ list_jobs(struct pages *p, const struct proposer_reading *reading, struct cb_spa
                        WIRE_RANK_MAX);
     }
     CB_ASSERT(jobs_page_fill(&page, reading, &q)); /* a seeded machine has no work left over */
+    CB_ASSERT(jobs_page_fetch(&page, read_body, p));
     wire_job_page_encode(&page.rows, &p->reply);
     jobs_page_fini(&page);
-    return true;
+    return !p->has_failed;
 }
 
 bool pages_call(struct pages *p, const char *method, struct cb_span request, struct cb_span *reply)
@@ -56,7 +81,11 @@ bool pages_call(struct pages *p, const char *method, struct cb_span request, str
 void pages_close(struct pages *p)
 {
     if (p != NULL) {
-        jsm_destroy(p->machine);
+        if (p->machine != NULL) {
+            jsm_destroy(p->machine);
+        }
+        archive_reader_destroy(p->reader);
+        (void)fclose(p->in);
         cb_buf_fini(&p->reply);
         cb_free(p);
     }

@@ -1,6 +1,6 @@
 /* Answers the questions of the Jobs service from a backup file, with the code that a leader uses.
  *
- * Owns:     the backup's jobs, in memory, and the last answer.
+ * Owns:     the open file, its jobs without their bodies, and the last answer.
  * Threads:  one.
  * Errors:   as archive.h. */
 #ifndef CB_CTL_OFFLINE_PAGES_H
@@ -10,8 +10,8 @@
 
 struct pages;
 
-/* Unless `ns` is NULL, the answers cover only that namespace, under the names inside it. `error`
- * outlives the result. NULL: see there. */
+/* Unless `ns` is NULL, the answers cover only that namespace, under the names inside it. `file`
+ * and `error` outlive the result. NULL: see `error`. */
 struct pages *pages_open(const char *file, const char *ns, struct cb_buf *error);
 /* ListTubes or ListJobs. `*reply` is borrowed until the next call. */
 CB_MUST_USE bool

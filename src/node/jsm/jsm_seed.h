@@ -19,6 +19,8 @@ void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
 /* Frees a job that jsm_drain has written. Its records remain part of the state digest, so the
  * machine is then good only for further seeding and draining. */
 void jsm_seed_unload(struct jsm *m, uint64_t id);
+/* Frees the bytes of a job's body, which the caller can read elsewhere. No flush may follow. */
+void jsm_seed_evict(struct jsm *m, uint64_t id);
 
 /* Raises the feature level to at least `level`, which the program `version` supports. Call it
  * before a job with extras. The next four functions call it themselves. */
@@ -36,8 +38,7 @@ void jsm_seed_source(
 
 /* The rank of a buried job. */
 uint64_t jsm_seed_rank(const struct jsm *m, uint64_t id);
-/* The id of the job whose body is stored under `key`; 0 for other records. Once that record is
- * loaded the job can be read, also before jsm_load_done. */
+/* The id of the job whose body is stored under `key`; 0 for other records. */
 uint64_t jsm_seed_body_id(struct cb_span key);
 /* Returns whether the policies are stored under `key`. */
 bool jsm_seed_is_policies_key(struct cb_span key);

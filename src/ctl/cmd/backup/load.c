@@ -218,7 +218,7 @@ static bool send_part(const struct load *l, const struct part *p)
                                        .drops_groups = lacks_groups};
     struct tally progress;
     struct archive_sink *next =
-        kick_order_sink(tally_sink(&progress, &all_tubes, fill_sink(&config)), l->r->error);
+        kick_order_sink(tally_sink(&progress, &all_tubes, fill_sink(&config)), true, l->r->error);
     struct filter f = {.sink = {.begin = filter_begin, .job = filter_job},
                        .next = next,
                        .load = l,

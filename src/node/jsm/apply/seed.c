@@ -51,6 +51,13 @@ void jsm_seed_unload(struct jsm *m, uint64_t id)
     t->n_using--;
 }
 
+void jsm_seed_evict(struct jsm *m, uint64_t id)
+{
+    struct jsm_job *j = jsm_job_get(m, id);
+    j->body->in_store = true;
+    jsm_body_evict(m, j);
+}
+
 void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds, const char *version)
 {
     if (seconds > 0) {

@@ -196,7 +196,7 @@ void jsm_body_unlist(struct jsm *m, struct jsm_body *b)
     }
 }
 
-static void evict(struct jsm *m, struct jsm_job *j)
+void jsm_body_evict(struct jsm *m, struct jsm_job *j)
 {
     struct jsm_body *b = j->body;
     CB_ASSERT(b->refs == 1 && b->in_store);
@@ -221,7 +221,7 @@ void jsm_shed_bodies(struct jsm *m)
         } else if (j->body->refs > 1) {
             push(&m->evictable, job_id);
         } else {
-            evict(m, j);
+            jsm_body_evict(m, j);
         }
     }
     cb_buf_shrink(&m->evictable, QUEUE_KEEP);

@@ -44,5 +44,7 @@ uint64_t jsm_body_hash(uint64_t job_id, const struct jsm_body *b);
 /* Adds a body that is being stored to the eviction queue. */
 void jsm_body_list(struct jsm *m, const struct jsm_job *j);
 void jsm_body_unlist(struct jsm *m, struct jsm_body *b);
+/* The body is stored, and no result carries it. */
+void jsm_body_evict(struct jsm *m, struct jsm_job *j);
 
 #endif

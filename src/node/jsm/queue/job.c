@@ -343,3 +343,10 @@ void jsm_job_place(struct jsm_job *j, enum jsm_transition why, enum cb_state sta
     }
     jsm_on_job_entered(j, why);
 }
+
+struct jsm_job jsm_job_copy_in_state(const struct jsm_job *j, enum cb_state state)
+{
+    struct jsm_job copy = *j;
+    copy.stored_state = (uint8_t)state;
+    return copy;
+}

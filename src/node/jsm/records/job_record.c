@@ -107,7 +107,7 @@ static bool fits_the_state(const struct jsm_load *l, const struct jsm_job_fields
            (x->place == 0 || x->place < m->next_seq);
 }
 
-static bool load_job(struct jsm_load *l)
+struct jsm_job *jsm_job_load(struct jsm_load *l, enum cb_state *state)
 {
     /* A large backlog has mostly consecutive ids, and each insertion would miss the cache. */
     enum { IDS_AHEAD = 8 };
@@ -116,14 +116,14 @@ static bool load_job(struct jsm_load *l)
     cb_map_finish_resize(&m->jobs); /* no client waits, and one table is faster than two */
     cb_map_prefetch(&m->jobs, l->a + IDS_AHEAD);
     if (!jsm_job_fields_read(&l->r, m->level, &f) || !fits_the_state(l, &f)) {
-        return false;
+        return NULL;
     }
     uint64_t request = 0;
     struct jsm_conn *holder = f.state == CB_STATE_RESERVED ? read_holder(l, &request) : NULL;
     struct jsm_tube *t = cb_map_get(&m->tubes_by_id, f.tube_id);
     if (!cb_reader_done(&l->r) || t == NULL || l->a <= t->catalog.last_id ||
         (f.state == CB_STATE_RESERVED && holder == NULL)) {
-        return false;
+        return NULL;
     }
     struct jsm_job *j = jsm_job_create(m, l->a, t, NULL);
 #define CB_STORED(name, type, key, level, tag) j->name = f.stats.name;
@@ -135,8 +135,18 @@ static bool load_job(struct jsm_load *l)
     j->request = request;
     jsm_record_loaded(l, &j->stored);
     jsm_on_job_loaded(j, &f.extras);
-    jsm_job_place(j, JSM_BY_LOAD, (enum cb_state)f.state);
-    return true;
+    *state = (enum cb_state)f.state;
+    return j;
+}
+
+static bool load_job(struct jsm_load *l)
+{
+    enum cb_state state;
+    struct jsm_job *j = jsm_job_load(l, &state);
+    if (j != NULL) {
+        jsm_job_place(j, JSM_BY_LOAD, state);
+    }
+    return j != NULL;
 }
 
 static bool load_body(struct jsm_load *l)

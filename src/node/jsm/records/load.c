@@ -94,8 +94,7 @@ static bool finish_sessions(struct jsm *m)
     return true;
 }
 
-/* Moves each tube to its stored place. Returns false if a place is out of range or used twice. */
-static bool order_tubes(struct jsm *m)
+bool jsm_load_order_tubes(struct jsm *m)
 {
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         while (m->tubes[i]->place != i) {
@@ -161,7 +160,7 @@ static bool finish_bulk_operations(struct jsm *m)
 
 enum jsm_load_result jsm_load_done(struct jsm *m)
 {
-    if (m->index == 0 || !order_tubes(m) || !are_jobs_complete(m) || !finish_sessions(m) ||
+    if (m->index == 0 || !jsm_load_order_tubes(m) || !are_jobs_complete(m) || !finish_sessions(m) ||
         !finish_bulk_operations(m) || !jsm_on_load_done(m)) {
         return JSM_LOAD_BAD_RECORD;
     }

@@ -75,6 +75,8 @@ struct jsm_job_fields {
 };
 
 bool jsm_job_fields_read(struct cb_reader *r, uint32_t level, struct jsm_job_fields *f);
+/* Returns the record's job, which has yet to be placed in `state`, or NULL if it is invalid. */
+struct jsm_job *jsm_job_load(struct jsm_load *l, enum cb_state *state);
 
 /* ---- session_record.c ---- */
 
@@ -89,5 +91,7 @@ uint64_t jsm_digest_of_records(struct jsm *m);
 
 /* Returns false unless the key has the right size. */
 bool jsm_key_read(struct cb_span key, uint8_t *kind, struct jsm_record_key *out);
+/* Moves each tube to its stored place. Returns false if a place is out of range or used twice. */
+bool jsm_load_order_tubes(struct jsm *m);
 
 #endif

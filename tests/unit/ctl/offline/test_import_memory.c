@@ -1,14 +1,19 @@
 /* An import keeps a small index of the binlog and one batch of jobs in memory, and the directory
- * that it writes has every job. The address sanitizer hides the allocator's figures. */
+ * that it writes has every job. A listing of a backup keeps no bodies. The address sanitizer
+ * hides the allocator's figures. */
 #include "unit/ctl/archive/sample.h"
 
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_policy.h"
+#include "common/wire/wire_jobs.h"
+#include "ctl/archive/archive_file.h"
 #include "ctl/archive/binlog.h"
+#include "ctl/offline/pages.h"
 #include "ctl/offline/seed.h"
 #include "ctl/offline/survivor.h"
 
@@ -131,11 +136,67 @@ static void seeding_frees_stored_jobs(void **state)
     cb_buf_fini(&pauses);
 }
 
+enum { LARGE_JOBS = 1000, LARGE_BODY = 8000 };
+
+static struct cb_span large_body(uint64_t id)
+{
+    static char body[LARGE_BODY];
+    return cb_span(memcpy(body, &id, sizeof(id)), sizeof(body) - id);
+}
+
+static bool lists_body(struct pages *p, uint64_t id)
+{
+    struct cb_buf request = CB_BUF_NULL;
+    struct wire_job_page page = {0};
+    struct cb_span reply;
+    wire_job_query_encode(&(struct wire_job_query){.id = id, .body_bytes = LARGE_BODY}, &request);
+    bool ok = pages_call(p, WIRE_JOBS_LIST_JOBS, cb_buf_span(&request), &reply);
+    assert_true(!ok || (wire_job_page_decode(&page, reply) == WIRE_OK && page.n_jobs == 1 &&
+                        cb_span_eq(page.jobs[0].body, large_body(id))));
+    wire_job_page_fini(&page);
+    cb_buf_fini(&request);
+    return ok;
+}
+
+static void a_listing_reads_bodies_from_the_backup(CB_UNUSED void **state)
+{
+    char path[PATH_MAX], other[PATH_MAX];
+    archive_path(path, "%s/backup", dir);
+    FILE *file = fopen(path, "we");
+    struct archive_sink *sink = archive_file_sink(file, path, &error);
+    assert_true(sink->begin(sink, &(struct archive_head){.taken_ns = SAMPLE_NS, .next_id = JOBS}));
+    for (uint64_t id = 1; id <= LARGE_JOBS; id++) {
+        struct archive_job job = job_of(id);
+        job.body = large_body(id);
+        assert_true(sink->job(sink, &job));
+    }
+    assert_true(sink->end(sink, true) && fclose(file) == 0);
+
+    archive_path(other, "cat %s", path);
+    file = popen(other, "re");
+    archive_path(other, "/proc/self/fd/%d", fileno(file));
+    struct pages *p = pages_open(other, NULL, &error);
+    assert_true(p != NULL && pclose(file) == 0 && lists_body(p, 1));
+    pages_close(p);
+
+    size_t before = heap_bytes();
+    p = pages_open(path, NULL, &error);
+    assert_in_range(cb_excess(heap_bytes(), before), 0, LARGE_JOBS * LARGE_BODY / 4);
+    for (uint64_t id = 2; id <= LARGE_JOBS; id++) {
+        assert_true(lists_body(p, id) && lists_body(p, id) && lists_body(p, id - 1));
+    }
+    assert_int_equal(truncate(path, 0), 0);
+    assert_false(lists_body(p, 1));
+    sample_assert_says(&error, path);
+    pages_close(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_binlog_has_a_small_index),
         cmocka_unit_test(seeding_frees_stored_jobs),
+        cmocka_unit_test(a_listing_reads_bodies_from_the_backup),
     };
     return cmocka_run_group_tests(tests, make_dir, remove_dir);
 }
