@@ -163,10 +163,11 @@ static bool has_locks(enum store_env_mode mode)
     return mode != STORE_ENV_NEW_BULK && mode != STORE_ENV_UNLOCKED;
 }
 
-/* NOTLS: a read transaction belongs to its caller, not to the thread. NOLOCK: see store_env.h. */
+/* NOTLS: a read transaction belongs to its caller, not to the thread. NOLOCK: see store_env.h.
+ * NORDAHEAD: see store_readahead.h. */
 static unsigned environment_flags(enum store_env_mode mode)
 {
-    return MDB_NOTLS | (has_locks(mode) ? 0U : MDB_NOLOCK) |
+    return MDB_NOTLS | MDB_NORDAHEAD | (has_locks(mode) ? 0U : MDB_NOLOCK) |
            (cb_sync_is_enabled() ? 0U : MDB_NOSYNC);
 }
 

@@ -11,6 +11,7 @@
 
 #include "node/store/store_env.h"
 #include "node/store/store_locks.h"
+#include "node/store/store_readahead.h"
 
 #define STORE_CHECKSUM_SIZE 8
 #define STORE_META_KEY "meta"       /* of the meta record, in the table "node" */
@@ -21,6 +22,7 @@ struct store_env {
     size_t map_size;
     struct store_locks locks;
     atomic_uint refs;
+    struct store_readahead readahead;
     /* These four stay as they are between store_env_enter and store_env_leave. */
     MDB_env *env;
     MDB_dbi records;
@@ -119,6 +121,7 @@ struct store_env_value {
     struct cb_span bytes; /* in the map, or in `joined` */
     uint64_t checksum;
     struct cb_buf joined; /* reused by the next call; the caller frees it */
+    bool is_walk;         /* the caller sets it if it reads all records */
 };
 
 /* Reads and verifies a record's value, plain or in chunks. Returns false if it is damaged. */

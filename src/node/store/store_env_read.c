@@ -72,7 +72,7 @@ static enum store_result give_after(struct store_env *e,
                                     void *data,
                                     struct store_error *err)
 {
-    struct store_env_value value = {0};
+    struct store_env_value value = {.is_walk = true};
     enum store_result result = STORE_OK;
     MDB_val k = store_val(after);
     MDB_val v;

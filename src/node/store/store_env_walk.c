@@ -59,6 +59,7 @@ enum store_result store_env_walk_open(struct store_env *e,
     struct store_env_walk *w = cb_calloc(1, sizeof(*w));
     w->e = e;
     w->txn = txn;
+    w->value.is_walk = true;
     cb_list_init(&w->link);
     result = begin(w, meta, err);
     if (result == STORE_OK) {
