@@ -70,6 +70,8 @@ static const struct wire_field page_fields[] = {
     [7] = WIRE_FIELD(wire_history_page, keep_changed_ms),
     [8] = WIRE_FIELD(wire_history_page, oldest_open_ms),
     [9] = WIRE_FIELD(wire_history_page, removed_position),
+    [10] = WIRE_FIELD(wire_history_page, trimmed_tube),
+    [11] = WIRE_FIELD(wire_history_page, trimmed_to_ms),
 };
 static const struct wire_table page = WIRE_TABLE(history_page, page_fields, NULL);
 /* clang-format on */

@@ -46,7 +46,8 @@ struct wire_history_page {
     struct wire_record *records;
     uint32_t n_records, cap_records;
     uint64_t next, complete_since_ms, kept_ms, applied_ms, keep_changed_ms, oldest_open_ms;
-    uint64_t removed_position;
+    uint64_t removed_position, trimmed_to_ms;
+    char trimmed_tube[CB_TUBE_NAME_MAX + 1];
     char trouble[WIRE_HISTORY_TROUBLE_MAX];
     struct wire_arena *arena;
 };

@@ -558,6 +558,8 @@ void ctl_history_survey(const struct ctl_targets *targets, struct ctl_history_su
             m->rpc.code == RPC_DEADLINE_EXCEEDED) {
             struct ctl_history_state *state = &out->members[out->n++];
             memcpy(state->name, m->name, sizeof(state->name));
+            memcpy(state->trimmed_tube, h->listed[i].trimmed_tube, sizeof(state->trimmed_tube));
+            state->trimmed_to_ms = h->listed[i].trimmed_to_ms;
             (void)snprintf(state->trouble, sizeof(state->trouble), "%.*s", WIRE_HISTORY_TROUBLE_MAX,
                            is_readable(h, i) ? h->listed[i].trouble : m->failure);
         }

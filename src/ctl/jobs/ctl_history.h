@@ -71,6 +71,8 @@ struct ctl_history_survey {
     struct ctl_history_state {
         char name[CB_ADDRESS_MAX];
         char trouble[WIRE_HISTORY_TROUBLE_MAX + 1]; /* why it records nothing, or is unreadable */
+        char trimmed_tube[CB_TUBE_NAME_MAX + 1];    /* these two are as in HistoryPage */
+        uint64_t trimmed_to_ms;
     } members[CB_CLUSTER_NODES_MAX];
     unsigned n;
     bool is_in_use; /* some member has a record */

@@ -12,6 +12,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
+#include "common/base/cb_tube_name.h"
 
 #define FILE_NAME "jobs.db"
 #define LOG_NAME FILE_NAME "-wal"
@@ -63,14 +64,44 @@ static const char tables[] =
 #define HISTORY_HAS_NAMESPACE "instr(kept_in, x'2f') > 0"
 #define HISTORY_NAMESPACE "substr(kept_in, 1, instr(kept_in, x'2f') - 1)"
 
-/* A file of 0.5.0 lacks these. The index goes by the name, because a record can be older than its
- * namespace. */
+/* Error texts of existing jobs go last in their namespace, so they count toward no tube. */
+#define HISTORY_OPEN_TUBE "CASE WHEN has_error THEN x'' ELSE kept_in END"
+
+/* Files of earlier releases lack these. `done_namespaces` goes by the name, because a record can be
+ * older than its namespace. `tubes` divides `shares`, as of the entry in `counted`. Each of the
+ * `losses` is also in `tube_losses`, or in `wide_losses` if its tubes are unknown. */
 static const char additions[] =
+    "BEGIN;"
     "CREATE TABLE IF NOT EXISTS keeps (pattern BLOB, keep_us INT, on_since_us INT, removed_us INT, "
     "complete_us INT, changed_us INT);"
     "CREATE TABLE IF NOT EXISTS clock (from_ms INTEGER PRIMARY KEY, to_wall_ms INT);"
+    "CREATE TABLE IF NOT EXISTS tubes (share INT, tube BLOB, bytes INT, PRIMARY KEY (share, tube)) "
+    "WITHOUT ROWID;"
+    "CREATE INDEX IF NOT EXISTS tube_sizes ON tubes (share, bytes);"
+    "CREATE TABLE IF NOT EXISTS counted AS SELECT -1 AS log_index;"
+    "CREATE TABLE IF NOT EXISTS tube_losses (bucket INTEGER PRIMARY KEY, since_ms INT, tube BLOB);"
+    "CREATE TABLE IF NOT EXISTS wide_losses (bucket INTEGER PRIMARY KEY, since_ms INT);"
+    "CREATE INDEX IF NOT EXISTS open_by_tube ON open (kept_in) WHERE has_error = 0;"
     "CREATE INDEX IF NOT EXISTS done_namespaces ON done (" HISTORY_NAMESPACE
-    ") WHERE " HISTORY_HAS_NAMESPACE;
+    ") WHERE " HISTORY_HAS_NAMESPACE "; COMMIT";
+
+/* GROUP BY would sort all records in memory. */
+#define COUNT(table, tube)                                                                         \
+    "INSERT INTO tubes SELECT share, " tube ", length(record) + " NUMBER_TEXT(                     \
+        ROW_BYTES) " FROM " table                                                                  \
+                   " WHERE true ON CONFLICT DO UPDATE SET bytes = bytes + excluded.bytes;"
+
+/* For a file that an earlier release has written, also after a rollback. */
+/* clang-format off */
+static const char recount[] =
+    "BEGIN; DELETE FROM tubes; DELETE FROM shares;"
+    COUNT("open", HISTORY_OPEN_TUBE)
+    COUNT("done", "kept_in")
+    "INSERT INTO shares SELECT share, sum(bytes) FROM tubes GROUP BY share;"
+    "REPLACE INTO wide_losses SELECT * FROM losses;"
+    "UPDATE counted SET log_index = (SELECT log_index FROM state);"
+    "COMMIT";
+/* clang-format on */
 
 static const char *const texts[SQL_END] = {
 #define SQL(name, text) text,
@@ -152,6 +183,9 @@ static void prepare_tables(struct history_db *db)
     } else if (version == VERSION ||
                check(db, sqlite3_exec(db->sqlite, tables, NULL, NULL, NULL))) {
         (void)check(db, sqlite3_exec(db->sqlite, additions, NULL, NULL, NULL));
+    }
+    if (!history_db_run(db, SQL_IS_COUNTED, "") && history_db_is_ok(db)) {
+        (void)check(db, sqlite3_exec(db->sqlite, recount, NULL, NULL, NULL));
     }
 }
 
@@ -287,23 +321,41 @@ uint64_t history_db_value(struct history_db *db, enum history_sql sql)
     return history_db_run(db, sql, "") ? history_db_number(db, 0) : 0;
 }
 
-/* ---- the bytes of each share; triggers would triple the cost of a write ---- */
+/* ---- the bytes of each share and tube; triggers would triple the cost of a write ---- */
 
 static void store_charge(struct history_db *db, struct history_charge *c)
 {
+    struct cb_span tube = cb_span_str(c->tube.text);
     if (c->bytes != 0) {
         (void)history_db_run(db, SQL_CHARGE, "nn", c->share, (uint64_t)c->bytes);
-        c->bytes = 0;
+        (void)history_db_run(db, SQL_CHARGE_TUBE, "nsn", c->share, tube, (uint64_t)c->bytes);
     }
+    if (c->bytes < 0) {
+        (void)history_db_run(db, SQL_DELETE_EMPTY_TUBE, "ns", c->share, tube);
+    }
+    c->bytes = 0;
 }
 
-void history_db_charge(struct history_db *db, uint64_t share, int records, int64_t bytes)
+struct history_tube history_db_copy_tube(struct history_db *db, struct cb_span name)
 {
-    struct history_charge *c = &db->charges[share % HISTORY_CHARGES_MAX];
-    if (c->share != share) {
-        store_charge(db, c);
+    struct history_tube tube = {""};
+    if (cb_tube_name_is_valid(name)) {
+        memcpy(tube.text, name.ptr, name.len);
+    } else if (name.len > 0) {
+        history_db_reject(db, "a tube's name is corrupt");
     }
-    c->share = share;
+    return tube;
+}
+
+void history_db_charge(
+    struct history_db *db, uint64_t share, struct cb_span tube, int records, int64_t bytes)
+{
+    struct history_charge *c = &db->charges[(share + history_share(tube)) % HISTORY_CHARGES_MAX];
+    if (c->share != share || !cb_span_eq(cb_span_str(c->tube.text), tube)) {
+        const struct history_charge next = {share, history_db_copy_tube(db, tube), 0};
+        store_charge(db, c);
+        *c = next;
+    }
     c->bytes += bytes + (int64_t)records * ROW_BYTES;
 }
 
@@ -338,7 +390,8 @@ bool history_db_read_record(struct history_db *db, struct history_record *out)
 void history_db_release_record(struct history_db *db, struct history_record *r)
 {
     r->share = history_db_number(db, 2);
-    history_db_charge(db, r->share, -1, -(int64_t)history_db_bytes(db, 1).len);
+    history_db_charge(db, r->share, history_db_bytes(db, 3), -1,
+                      -(int64_t)history_db_bytes(db, 1).len);
 }
 
 void history_db_write_record(struct history_db *db, const struct history_record *r)
@@ -349,12 +402,13 @@ void history_db_write_record(struct history_db *db, const struct history_record 
     cb_put_u32(&db->encoded,
                (uint32_t)cb_hash(cb_buf_span(&db->encoded).ptr, cb_buf_len(&db->encoded)));
     struct cb_span stored = cb_buf_span(&db->encoded);
+    bool has_error = f->position == 0 && wire_record_find(f, CB_STEP_ERROR) != NULL;
     if (f->position != 0) {
         (void)history_db_run(db, SQL_WRITE_DONE, "nnsns", f->position, f->id, r->kept_in, r->share,
                              stored);
     } else {
         (void)history_db_run(db, SQL_WRITE_OPEN, "nsnns", f->id, r->kept_in, r->share,
-                             (uint64_t)(wire_record_find(f, CB_STEP_ERROR) != NULL), stored);
+                             (uint64_t)has_error, stored);
     }
-    history_db_charge(db, r->share, 1, (int64_t)stored.len);
+    history_db_charge(db, r->share, has_error ? CB_SPAN_NULL : r->kept_in, 1, (int64_t)stored.len);
 }

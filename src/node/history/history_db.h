@@ -18,11 +18,16 @@ enum history_sql {
     SQL_END
 };
 
-/* Limits the shares whose changes are added up before they are written. */
+/* Limits the tubes whose changes are added up before they are written. */
 #define HISTORY_CHARGES_MAX 64
+
+struct history_tube {
+    char text[CB_TUBE_NAME_MAX + 1];
+};
 
 struct history_charge {
     uint64_t share;
+    struct history_tube tube;
     int64_t bytes;
 };
 
@@ -71,15 +76,18 @@ uint64_t history_db_number(struct history_db *db, int column);
 struct cb_span history_db_bytes(struct history_db *db, int column);
 /* Runs a statement without parameters, and returns its first number, or 0. */
 uint64_t history_db_value(struct history_db *db, enum history_sql sql);
+/* Returns a copy of a name from a row, which outlasts the statement. */
+struct history_tube history_db_copy_tube(struct history_db *db, struct cb_span name);
 
-/* Adds records of so many bytes to the size of a share. It may start a statement. */
-void history_db_charge(struct history_db *db, uint64_t share, int records, int64_t bytes);
-/* Brings the table `shares` up to date. */
+/* Adds records of so many bytes to a share and its tube. It may start a statement. */
+void history_db_charge(
+    struct history_db *db, uint64_t share, struct cb_span tube, int records, int64_t bytes);
+/* Brings the tables `shares` and `tubes` up to date. */
 void history_db_store_charges(struct history_db *db);
 
 /* Reads a row of (kept_in, record). The record borrows from `db` until the next one is read. */
 bool history_db_read_record(struct history_db *db, struct history_record *out);
-/* Call it next if the row also has the share, and will be deleted or replaced. */
+/* Call it next if the row also has the share and its tube, and will be deleted or replaced. */
 void history_db_release_record(struct history_db *db, struct history_record *r);
 /* Inserts or replaces a record, in the table for its state. */
 void history_db_write_record(struct history_db *db, const struct history_record *r);

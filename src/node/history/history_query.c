@@ -164,8 +164,10 @@ static uint64_t complete_since_ms(const struct answer *a, const struct history_k
     bool is_confined = q->ns[0] != '\0';
     struct cb_span ns =
         is_confined ? cb_span_str(q->ns) : cb_namespace_of(cb_span_str(q->query.tube));
+    struct cb_span tube =
+        cb_span_str(keep->keep_us > 0 && q->query.n_ids == 0 ? q->query.tube : "");
     uint64_t since_ms = cb_max(s->place.since_ms, keep->keep_us > 0 || is_confined
-                                                      ? history_untrimmed_since_ms(&s->db, ns)
+                                                      ? history_untrimmed_since_ms(&s->db, ns, tube)
                                                       : history_db_value(&s->db, SQL_LAST_LOSS));
     /* A job that was found, or that exists, is not concerned by the `keep` of other tubes. */
     uint64_t kept_us =
@@ -178,14 +180,25 @@ static uint64_t complete_since_ms(const struct answer *a, const struct history_k
     return since_ms > 0 ? to_wall_ms(a, since_ms) : 0;
 }
 
-static uint64_t oldest_open_ms(const struct answer *a)
+/* Sets the fields that describe the whole file. */
+static void survey(const struct answer *a, struct wire_history_page *out)
 {
     struct history_db *db = &a->store->db;
     struct history_record r;
-    return a->question->query.is_oldest_first && a->question->ns[0] == '\0' &&
-                   history_db_run(db, SQL_FIRST_OPEN, "") && history_db_read_record(db, &r)
-               ? to_wall_ms(a, r.fields.steps[0].at_ms)
-               : 0;
+    if (history_db_run(db, SQL_FIRST_OPEN, "") && history_db_read_record(db, &r)) {
+        out->oldest_open_ms = to_wall_ms(a, r.fields.steps[0].at_ms);
+    }
+    for (bool has_row = history_db_run(db, SQL_TUBE_LOSSES, ""); has_row;
+         has_row = history_db_next(db)) {
+        const struct history_tube tube = history_db_copy_tube(db, history_db_bytes(db, 0));
+        uint64_t covered_ms = cb_excess(a->now_ms, history_db_number(db, 1));
+        if (covered_ms <
+            history_keeps_get(&a->store->keeps, cb_span_str(tube.text), 0).keep_us / 1000) {
+            memcpy(out->trimmed_tube, tube.text, sizeof(tube.text));
+            out->trimmed_to_ms = covered_ms;
+            return;
+        }
+    }
 }
 
 void history_answer(struct history_store *s, struct history_question *q, uint64_t now_ms)
@@ -203,7 +216,9 @@ void history_answer(struct history_store *s, struct history_question *q, uint64_
                 ? history_keeps_get(&s->keeps, cb_span_str(q->query.tube), 0).removed_us
                 : 0};
     end.complete_since_ms = complete_since_ms(&a, &keep);
-    end.oldest_open_ms = oldest_open_ms(&a);
+    if (q->query.is_oldest_first && q->ns[0] == '\0') {
+        survey(&a, &end);
+    }
     (void)snprintf(end.trouble, sizeof(end.trouble), "%s",
                    s->trouble[0] == '\0' && q->has_no_leader
                        ? "it has no leader, and may lack the latest steps"

@@ -109,6 +109,7 @@ void history_state_store(struct history_store *s)
     if (memcmp(p, &s->stored_place, sizeof(*p)) != 0) {
         (void)history_db_run(&s->db, SQL_WRITE_PLACE, "nnnnn", p->cluster, p->last.index,
                              p->last.digest, p->last.stamp_ns, p->since_ms);
+        (void)history_db_run(&s->db, SQL_WRITE_COUNTED, "n", p->last.index);
     }
     if (!s->are_keeps_stored) {
         store_keeps(&s->db, &s->keeps);

@@ -60,6 +60,9 @@ void history_state_store(struct history_store *s);
 
 /* ---- history_upkeep.c ---- */
 
+/* The least number of records that history_trim removes, unless fewer are enough. */
+#define HISTORY_TRIMMED_MIN 512
+
 /* Strips what the policies have removed from a record. */
 void history_apply_keep(const struct history_store *s, struct history_record *r, uint64_t now_ms);
 /* Ends the records of the task's ids, and sets the next ones. */
@@ -71,8 +74,10 @@ bool history_trim(struct history_store *s, uint64_t bytes_max);
  * transaction. */
 void history_erase(struct history_store *s, uint64_t now_ms);
 /* Returns the time from which the size limit has removed no record of the tubes whose names begin
- * with that namespace. An empty name stands for the tubes without one. */
-uint64_t history_untrimmed_since_ms(struct history_db *db, struct cb_span ns);
+ * with that namespace. An empty name stands for the tubes without one. A `tube` selects one. */
+uint64_t history_untrimmed_since_ms(struct history_db *db, struct cb_span ns, struct cb_span tube);
+/* Call it when a job has moved. Its new tube is incomplete too if the job's record was trimmed. */
+void history_follow_move(struct history_db *db, const struct history_record *r);
 
 /* ---- history_query.c ---- */
 

@@ -12,8 +12,6 @@
 #define RETRY_MS 5000
 /* Limits a transaction, because the write-ahead log holds every page that it changes. */
 #define EVENTS_MAX 8192
-/* The least number of records that a step of trimming removes. */
-#define TRIMMED_MIN 512
 /* Stays free on the file's disk, because even deleting records needs space. */
 #define DISK_MARGIN (16 * CB_MIB)
 
@@ -180,6 +178,9 @@ static void store_job(struct history_store *s, const struct history_item *const 
             history_apply_keep(s, &r, history_place_ms(s));
         }
         history_record_apply(&r, events[i]);
+        if (events[i]->step == CB_STEP_DEAD_LETTERED || events[i]->step == CB_STEP_REDRIVEN) {
+            history_follow_move(db, &r);
+        }
     }
     if (f->n_steps > 0) {
         history_db_write_record(db, &r);
@@ -212,7 +213,7 @@ static void trim(struct history_store *s, struct history_task *t, size_t added)
         cb_excess(history_db_file_bytes(&s->db) + history_db_free_bytes(&s->db), DISK_MARGIN);
     uint64_t bytes_max = cb_max(cb_min(t->bytes_max, fits), HISTORY_BYTES_MIN);
     bool has_more = true;
-    for (size_t i = 0; i <= added / TRIMMED_MIN && has_more; i++) {
+    for (size_t i = 0; i <= added / HISTORY_TRIMMED_MIN && has_more; i++) {
         (void)history_db_run(&s->db, SQL_BEGIN, "");
         has_more = history_trim(s, bytes_max);
         commit(s, t);

@@ -1,5 +1,5 @@
 /* Removes records: those whose time is over, those of ended jobs without `keep`, and the oldest
- * ones of the largest namespace at the size limit. Each call does a limited amount of work. */
+ * ones of the largest tube at the size limit. Each call does a limited amount of work. */
 #include "common/base/cb_math.h"
 #include "common/base/cb_namespace.h"
 #include "node/history/history_store.h"
@@ -10,11 +10,10 @@
 #define EXPIRE_RECORDS_MAX UINT64_C(2048)
 #define ERASE_INTERVAL_MS 10000
 #define TRIM_RECORDS UINT64_C(64)
-#define TRIM_ROUNDS_MAX 8
 /* Limits the part of the disk space that is left to the write-ahead log. */
 #define LOG_BYTES_MAX (32 * CB_MIB)
 #define FREE_PAGES_MIN 128
-/* Limits the table of losses. Names with one bucket can only make each other look less complete. */
+/* Limits a table of losses. Names with one bucket can only make each other look less complete. */
 #define LOSS_BUCKETS 4096
 
 void history_apply_keep(const struct history_store *s, struct history_record *r, uint64_t now_ms)
@@ -107,8 +106,11 @@ static uint64_t bucket_of(uint64_t share, struct cb_span kept_in)
 }
 
 /* Deletes the rows of the running statement, which has at most `max`. Returns their number. */
-static size_t
-delete_rows(struct history_db *db, enum history_sql sql, struct row *rows, uint64_t max)
+static size_t delete_rows(struct history_db *db,
+                          enum history_sql sql,
+                          struct cb_span tube,
+                          struct row *rows,
+                          uint64_t max)
 {
     size_t n = 0;
     do {
@@ -119,7 +121,7 @@ delete_rows(struct history_db *db, enum history_sql sql, struct row *rows, uint6
     } while (n < max && history_db_next(db));
     for (size_t i = 0; i < n; i++) {
         (void)history_db_run(db, sql, "n", rows[i].key);
-        history_db_charge(db, rows[i].share, -1, -(int64_t)rows[i].bytes);
+        history_db_charge(db, rows[i].share, tube, -1, -(int64_t)rows[i].bytes);
     }
     return n;
 }
@@ -147,7 +149,7 @@ bool history_expire(struct history_store *s, uint64_t now_ms)
         uint64_t below = keep.keep_us > 0 ? cb_min(keep.removed_us, INT64_MAX) : INT64_MAX;
         if (history_db_number(db, 1) < below &&
             history_db_run(db, SQL_EXPIRED, "snn", tube, below, left)) {
-            left -= delete_rows(db, SQL_DELETE_DONE, rows, left);
+            left -= delete_rows(db, SQL_DELETE_DONE, tube, rows, left);
             s->has_expired = true;
             s->are_keeps_stored &= !history_keeps_note_expiry(&s->keeps, tube, now_ms * 1000);
         }
@@ -172,39 +174,84 @@ void history_erase(struct history_store *s, uint64_t now_ms)
     }
 }
 
-uint64_t history_untrimmed_since_ms(struct history_db *db, struct cb_span ns)
+uint64_t history_untrimmed_since_ms(struct history_db *db, struct cb_span ns, struct cb_span tube)
 {
-    return history_db_run(db, SQL_READ_LOSS, "n", history_share(ns) % LOSS_BUCKETS)
-               ? history_db_number(db, 0)
-               : 0;
+    uint64_t bucket = history_share(ns) % LOSS_BUCKETS;
+    bool has_loss = tube.len > 0 ? history_db_run(db, SQL_READ_TUBE_LOSS, "nn", bucket,
+                                                  history_share(tube) % LOSS_BUCKETS)
+                                 : history_db_run(db, SQL_READ_LOSS, "n", bucket);
+    return has_loss ? history_db_number(db, 0) : 0;
 }
 
-/* Removes the oldest records of the largest share, its finished jobs first and its error texts
- * last. Returns false if there is no share. */
-static bool drop_oldest(struct history_store *s)
+/* `name` is the tube that `doctor` will report, if any. */
+static void
+note_tube_loss(struct history_db *db, struct cb_span tube, uint64_t since_ms, struct cb_span name)
+{
+    (void)history_db_run(db, SQL_WRITE_TUBE_LOSS, "nns", history_share(tube) % LOSS_BUCKETS,
+                         since_ms, name);
+}
+
+void history_follow_move(struct history_db *db, const struct history_record *r)
+{
+    if (r->kept_in.len > 0 && r->fields.steps[0].kind != CB_STEP_PUT &&
+        r->fields.steps[0].kind != CB_STEP_RESTORED) {
+        uint64_t since_ms =
+            history_untrimmed_since_ms(db, cb_namespace_of(r->kept_in), CB_SPAN_NULL);
+        note_tube_loss(db, r->kept_in, since_ms, CB_SPAN_NULL);
+    }
+}
+
+/* Removes the oldest records of a tube, its finished jobs first. For an empty name it removes those
+ * of the share's existing jobs with error texts. Returns their number. */
+static size_t drop_from(struct history_store *s, uint64_t share, struct cb_span tube)
 {
     struct history_db *db = &s->db;
     struct row rows[TRIM_RECORDS];
-    history_db_store_charges(db);
-    if (!history_db_run(db, SQL_LARGEST_SHARE, "")) {
-        return false;
+    bool are_done = history_db_run(db, SQL_OLDEST_DONE, "sn", tube, TRIM_RECORDS);
+    if (!are_done &&
+        !(tube.len > 0 ? history_db_run(db, SQL_OLDEST_OPEN, "sn", tube, TRIM_RECORDS)
+                       : history_db_run(db, SQL_OLDEST_ERRORS, "nn", share, TRIM_RECORDS))) {
+        return 0;
     }
-    uint64_t share = history_db_number(db, 0);
-    bool are_done = history_db_run(db, SQL_OLDEST_DONE, "nn", share, TRIM_RECORDS);
-    if (!are_done && !history_db_run(db, SQL_OLDEST_OPEN, "nn", share, TRIM_RECORDS)) {
-        /* Its bytes were those of records that another job with the same id has replaced. */
-        (void)history_db_run(db, SQL_DELETE_SHARE, "n", share);
-        return true;
-    }
-    size_t n = delete_rows(db, are_done ? SQL_DELETE_DONE : SQL_DELETE_OPEN, rows, TRIM_RECORDS);
-    uint64_t until_ms = are_done ? rows[n - 1].key / 1000 : history_place_ms(s);
+    size_t n =
+        delete_rows(db, are_done ? SQL_DELETE_DONE : SQL_DELETE_OPEN, tube, rows, TRIM_RECORDS);
+    uint64_t since_ms = 1 + (are_done ? rows[n - 1].key / 1000 : history_place_ms(s));
     for (size_t i = 0; i < n; i++) {
-        if (i == 0 || rows[i].bucket != rows[i - 1].bucket) {
-            (void)history_db_run(db, SQL_WRITE_LOSS, "nn", rows[i].bucket, until_ms + 1);
+        if (i > 0 && rows[i].bucket == rows[i - 1].bucket) {
+            continue;
+        }
+        (void)history_db_run(db, SQL_WRITE_LOSS, "nn", rows[i].bucket, since_ms);
+        if (tube.len > 0) {
+            note_tube_loss(db, tube, since_ms, tube);
+        } else {
+            (void)history_db_run(db, SQL_WRITE_WIDE_LOSS, "n", rows[i].bucket);
         }
     }
     s->counters.dropped += n;
-    return true;
+    return n;
+}
+
+/* Trims the largest tube of the largest share. Returns its work in records; 0: no share is left. */
+static size_t drop_oldest(struct history_store *s)
+{
+    struct history_db *db = &s->db;
+    struct history_tube tube = {""};
+    history_db_store_charges(db);
+    if (!history_db_run(db, SQL_LARGEST_SHARE, "")) {
+        return 0;
+    }
+    uint64_t share = history_db_number(db, 0);
+    uint64_t bytes = history_db_number(db, 1);
+    if (history_db_run(db, SQL_LARGEST_TUBE, "n", share)) {
+        tube = history_db_copy_tube(db, history_db_bytes(db, 0));
+        bytes = history_db_number(db, 1);
+    }
+    size_t n = drop_from(s, share, cb_span_str(tube.text));
+    if (n == 0) {
+        /* Its bytes were those of records that another job with the same id has replaced. */
+        history_db_charge(db, share, cb_span_str(tube.text), 0, -(int64_t)cb_min(bytes, INT64_MAX));
+    }
+    return cb_max(n, 1);
 }
 
 static uint64_t used_pages(struct history_db *db)
@@ -217,9 +264,10 @@ bool history_trim(struct history_store *s, uint64_t bytes_max)
     struct history_db *db = &s->db;
     uint64_t pages_max = (bytes_max - cb_min(bytes_max / 2, LOG_BYTES_MAX)) /
                          cb_max(history_db_value(db, SQL_PAGE_SIZE), 1);
-    unsigned rounds = 0;
-    while (rounds < TRIM_ROUNDS_MAX && used_pages(db) > pages_max && drop_oldest(s)) {
-        rounds++;
+    size_t work = 0;
+    for (size_t n = 1; n > 0 && work < HISTORY_TRIMMED_MIN && used_pages(db) > pages_max;
+         work += n) {
+        n = drop_oldest(s);
     }
     /* Some free pages stay, because new records would need them again at once. */
     uint64_t pages = history_db_value(db, SQL_PAGES);
@@ -231,5 +279,5 @@ bool history_trim(struct history_store *s, uint64_t bytes_max)
     while (has_row) { /* it frees a page in each step */
         has_row = history_db_next(db);
     }
-    return rounds == TRIM_ROUNDS_MAX || shrinks;
+    return work >= HISTORY_TRIMMED_MIN || shrinks;
 }

@@ -546,6 +546,9 @@ static void judge_history(const struct visit *v, const struct ctl_history_survey
     for (const struct ctl_history_state *m = h->members; m < h->members + h->n; m++) {
         if (m->trouble[0] != '\0' && strcmp(m->name, v->subject) == 0) {
             found(v, &check_history_stopped, "it records no history of jobs: %s", m->trouble);
+        } else if (m->trimmed_tube[0] != '\0' && strcmp(m->name, v->subject) == 0) {
+            found(v, &check_history_trimmed, "its history of %s is complete only for the last %s",
+                  m->trimmed_tube, ctl_text_time(m->trimmed_to_ms).text);
         }
     }
     if (h->sole_holder[0] != '\0' && strcmp(h->sole_holder, v->subject) == 0) {

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 #include <sqlite3.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_rng.h"
 #include "common/sys/cb_file.h"
 #include "common/sys/cb_log.h"
@@ -464,7 +465,8 @@ static void at_its_size_only_the_largest_namespace_loses_records(CB_UNUSED void 
     assert_int_equal(look_up(1, false), 2);
     assert_int_equal(look_up(2, false), 2);
     assert_int_equal(look_up(3, false), 0);
-    uint64_t since_ms = complete_since((struct history_question){.query.tube = "titan/a"});
+    uint64_t since_ms = cb_max(complete_since((struct history_question){.query.tube = "titan/a"}),
+                               complete_since((struct history_question){.query.tube = "titan/b"}));
     assert_true(since_ms > 6000);
     assert_int_equal(look_up(since_ms / 2000 + 1, false), 2);
     assert_int_equal(complete_since((struct history_question){.ns = "titan"}), since_ms);
@@ -472,6 +474,81 @@ static void at_its_size_only_the_largest_namespace_loses_records(CB_UNUSED void 
     assert_int_equal(complete_since((struct history_question){.query.tube = "tiny/a"}), 0);
     assert_int_equal(complete_since((struct history_question){.ns = "tiny"}), 0);
     assert_int_equal(complete_since((struct history_question){.query.tube = "t"}), 0);
+}
+
+/* Overfills the history with the jobs from `first` on, which still exist. */
+static void flood(const char *tube, enum cb_step kind, uint64_t first)
+{
+    static char text[CB_HISTORY_TEXT_MAX];
+    memset(text, 'x', sizeof(text) - 1);
+    r->task.bytes_max = HISTORY_BYTES_MIN;
+    set_keep(100000);
+    for (uint64_t id = first; id < first + 1200; id++) {
+        struct jsm_event e = event(id, kind, text);
+        e.tube = e.kept_in = cb_span_str(tube);
+        add(e);
+    }
+    run();
+}
+
+static const char *trimmed_tube(void)
+{
+    assert_true(ask(&(struct history_question){.query.is_oldest_first = true}));
+    return r->page.trimmed_tube;
+}
+
+static void at_its_size_only_the_largest_tube_loses_records(CB_UNUSED void **state)
+{
+    finish_job(1, "a");
+    step(2, CB_STEP_PUT);
+    assert_string_equal(trimmed_tube(), "");
+    flood("tide", CB_STEP_PUT, 3);
+    restart_at(r->last.index);
+    assert_int_equal(look_up(2, true), 1);
+    assert_int_equal(look_up(3, true), 0);
+    assert_int_equal(list(), 1);
+    assert_int_equal(r->page.complete_since_ms, 0);
+    uint64_t since_ms = complete_since((struct history_question){.query.tube = "tide"});
+    assert_true(since_ms > 4000);
+    assert_int_equal(complete_since((struct history_question){0}), since_ms);
+
+    step(3, CB_STEP_DEAD_LETTERED); /* it brings its incomplete record to "t" */
+    assert_int_equal(complete_since((struct history_question){.query.tube = "t"}), since_ms);
+    end_entry();
+    assert_string_equal(trimmed_tube(), "tide");
+    assert_int_equal(r->page.trimmed_to_ms, r->task.now_ms - since_ms);
+    set_keep(1);
+    assert_string_equal(trimmed_tube(), "");
+}
+
+static void at_its_size_errors_go_last_in_the_whole_namespace(CB_UNUSED void **state)
+{
+    finish_job(1, "a");
+    flood("tide", CB_STEP_ERROR, 2);
+    assert_int_equal(list(), 0);
+    assert_true(r->page.complete_since_ms > 2000);
+    assert_int_equal(look_up(2, true), 0);
+    assert_int_equal(look_up(1201, true), 1);
+    assert_true(complete_since((struct history_question){.query.tube = "tide"}) > 3000);
+}
+
+/* An earlier release records neither the sizes nor the losses of tubes. */
+static void after_a_rollback_the_tubes_are_counted_again(CB_UNUSED void **state)
+{
+    sqlite3 *older;
+    flood("tide", CB_STEP_PUT, 1);
+    restart_at(r->last.index);
+    assert_int_equal(sqlite3_open(r->file, &older), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(older,
+                                  "UPDATE tubes SET tube = x'74'; DELETE FROM tube_losses;"
+                                  "UPDATE counted SET log_index = 1",
+                                  NULL, NULL, NULL),
+                     SQLITE_OK);
+    assert_int_equal(sqlite3_close(older), SQLITE_OK);
+    assert_true(complete_since((struct history_question){.query.tube = "tide"}) > 0);
+    finish_job(2000, "a");
+    flood("tide", CB_STEP_PUT, 2001);
+    assert_int_equal(list(), 1);
 }
 
 /* It may lose any record, but must not show a wrong one, and must work again afterwards. */
@@ -546,10 +623,15 @@ static void a_file_of_0_5_opens(CB_UNUSED void **state)
     check_example(STORED "/version-1.db", false, 2000);
 }
 
-/* To make the example again, run this with CB_STORE_EXAMPLE=1. */
 static void a_file_of_0_6_opens(CB_UNUSED void **state)
 {
-    check_example(STORED "/version-1-with-clock.db", getenv("CB_STORE_EXAMPLE") != NULL, 502000);
+    check_example(STORED "/version-1-with-clock.db", false, 502000);
+}
+
+/* To make the example again, run this with CB_STORE_EXAMPLE=1. */
+static void a_file_with_tubes_opens(CB_UNUSED void **state)
+{
+    check_example(STORED "/version-1-with-tubes.db", getenv("CB_STORE_EXAMPLE") != NULL, 502000);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -570,6 +652,9 @@ int main(void)
         TEST(at_its_size_the_oldest_finished_jobs_go),
         TEST(at_its_size_waiting_jobs_go_before_errors),
         TEST(at_its_size_only_the_largest_namespace_loses_records),
+        TEST(at_its_size_only_the_largest_tube_loses_records),
+        TEST(at_its_size_errors_go_last_in_the_whole_namespace),
+        TEST(after_a_rollback_the_tubes_are_counted_again),
         TEST(a_corrupt_file_is_replaced),
         TEST(a_lower_limit_trims_in_small_steps),
         TEST(a_reader_or_a_later_version_deletes_nothing),
@@ -577,6 +662,7 @@ int main(void)
         TEST(a_team_reads_only_its_own_records),
         TEST(a_file_of_0_5_opens),
         TEST(a_file_of_0_6_opens),
+        TEST(a_file_with_tubes_opens),
     };
     cb_log_set_level(CB_LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -97,6 +97,8 @@ static void faults_of_the_cluster(void **state)
     take_down(n3);
     facts.status.survives = 0;
     expect("cluster no_failure_left, n3 down");
+    facts.history = (struct ctl_history_survey){.members = {{"n2", .trimmed_tube = "t"}}, .n = 1};
+    expect("n2 history_trimmed");
     facts.status.strangers[facts.status.n_strangers++] = (struct ctl_member){.grpc = "x:1"};
     facts.status.members[facts.status.n++] = (struct ctl_member){.grpc = "y:1"};
     expect("x:1 other_cluster, y:1 no_member");
