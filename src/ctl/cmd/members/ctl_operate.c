@@ -7,6 +7,7 @@
 
 #include "common/base/cb_math.h"
 #include "common/sys/cb_addr.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/members/ctl_look.h"
 #include "ctl/cmd/members/ctl_remove.h"
 
@@ -35,12 +36,20 @@ static bool split(const char *word, struct wire_change_request *q, struct cb_buf
     return true;
 }
 
-/* How far the state and the log have come there. */
-static void show_progress(const struct ctl_status *s, const struct ctl_member *m)
+void ctl_operate_print_progress(const struct ctl_status *s, const struct ctl_member *m, FILE *out)
 {
-    const struct ctl_member *leader = ctl_find_member(s, s->leader);
-    fprintf(stderr, "%s: %s, entry %" PRIu64 " of %" PRIu64 "\n", m->name, m->votes, m->applied,
-            leader != NULL ? leader->applied : 0);
+    const struct ctl_member *leader = ctl_status_leader(s);
+    uint64_t fetched = ctl_status_value(m, "state_parts_fetched") * CB_STATE_PART_SIZE;
+    uint64_t total = ctl_status_value(leader, "store_live_bytes");
+    if (m->applied > 0 || fetched == 0) {
+        fprintf(out, "%s: %s, entry %" PRIu64 " of %" PRIu64 "\n", m->name,
+                m->alive ? m->votes : ctl_status_role(m), m->applied, leader->applied);
+        return;
+    }
+    /* The leader's pages are not full. After the last part, only the memory shows the load. */
+    fprintf(out, "%s: %s, fetched %s of at most %s, with %s in memory\n", m->name, m->votes,
+            ctl_text_size(fetched).text, ctl_text_size(cb_max(total, fetched)).text,
+            ctl_text_size(ctl_status_value(m, "memory_bytes")).text);
 }
 
 /* The best values seen of a new member. Each can improve only finitely often, so the wait ends. */
@@ -71,7 +80,7 @@ static enum cli_exit wait_for_vote(const struct ctl_targets *t,
 {
     struct progress best = {.behind = UINT64_MAX};
     uint64_t progressed_ns = uv_hrtime();
-    for (unsigned i = 0;; i++) {
+    for (uint64_t shown_ns = 0;;) {
         struct ctl_status s;
         if (!ctl_find_leader(t, &s, error)) {
             cb_buf_printf(error, "; %s was added, and may not be a voter yet", name);
@@ -100,8 +109,9 @@ static enum cli_exit wait_for_vote(const struct ctl_targets *t,
                           name);
             return CLI_UNKNOWN;
         }
-        if (i % 8 == 0) {
-            show_progress(&s, m);
+        if (uv_hrtime() - shown_ns >= CB_NS_PER_S) {
+            shown_ns = uv_hrtime();
+            ctl_operate_print_progress(&s, m, stderr);
         }
         uv_sleep(PROGRESS_MS);
     }

@@ -49,4 +49,7 @@ enum cli_exit ctl_operate_transfer(const struct ctl_targets *t,
                                    char **words,
                                    struct cb_buf *error);
 
+/* Prints how much of the state or the log a new member has. The cluster has a leader. */
+void ctl_operate_print_progress(const struct ctl_status *s, const struct ctl_member *m, FILE *out);
+
 #endif

@@ -1,6 +1,7 @@
 /* Proves what `coolbeans status` concludes from the members' answers: who leads, and how many more
  * failures leave a majority. */
 #include "ctl/cmd/health/ctl_status_table.h"
+#include "ctl/cmd/members/ctl_operate.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -204,9 +205,24 @@ static void the_table_says_what_is_wrong(void **state)
     expect_in_table(&s, "n1 is the leader according to n2, but does not reply", true);
 }
 
+static void a_state_transfer_shows_its_bytes(CB_UNUSED void **state)
+{
+    static const struct ctl_status s = {
+        .n = 2,
+        .members = {
+            {.serving = true, .counters = {{"store_live_bytes", 789 * CB_MIB}}, .n_counters = 1},
+            {.alive = true, .counters = {{"state_parts_fetched", 123}}, .n_counters = 1}}};
+    char line[200] = "";
+    FILE *out = fmemopen(line, sizeof(line), "w");
+    ctl_operate_print_progress(&s, &s.members[1], out);
+    assert_int_equal(fclose(out), 0);
+    assert_true(strstr(line, "123") != NULL && strstr(line, "789") != NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_state_transfer_shows_its_bytes),
         cmocka_unit_test(survives_what_leaves_a_majority),
         cmocka_unit_test(without_a_leader_nothing_is_survived),
         cmocka_unit_test(only_voters_count),
