@@ -561,6 +561,7 @@ _Noreturn void node_run(struct node_options *options)
     n->clock = cb_clock_system();
     make_loop(n);
     take_ports(n);
+    node_prepare_service(n, memory_limit_of(options));
     n->is_loading = true;
     loop_run_beside(&n->loop, load, n); /* so that /livez replies meanwhile */
     n->is_loading = false;

@@ -46,7 +46,9 @@ struct node {
     struct cb_pending_watch pending;
     struct report report;
 
-    bool is_loading; /* the loop runs on another thread, and must touch nothing above */
+    bool is_loading; /* the loop runs on another thread, and of the above may touch only gRPC */
+    uv_timer_t loading_timer;
+    struct rpc_server *loading_server; /* NULL unless the load is slow */
     bool must_reload;
     bool is_stopping;
     uv_timer_t stop_timer;
@@ -54,6 +56,8 @@ struct node {
     char last_words[LAST_WORDS_MAX]; /* "": it ends because it was told to */
 };
 
+/* Starts gRPC before the load. If that is slow, calls to the port fail with the reason. */
+void node_prepare_service(struct node *n, uint64_t memory_limit);
 /* Opens the gRPC port, or exits. The identity and the state must be loaded. */
 void node_start_service(struct node *n, uint64_t memory_limit);
 

@@ -1,5 +1,9 @@
 /* Starts the gRPC services, and passes each call to the module that serves it. */
+#include "common/sys/cb_recovery.h"
 #include "node/node_internal.h"
+
+/* A shorter load opens the port only when the node can serve it. */
+#define SLOW_LOAD_MS 1000
 
 static void on_status(void *data, struct wire_status *out)
 {
@@ -44,6 +48,36 @@ static void on_reach(void *data, const struct wire_reach *m, bool is_local)
     core_record_reach(n->core, m, is_local);
 }
 
+static void on_slow_load(uv_timer_t *timer)
+{
+    struct node *n = timer->loop->data;
+    struct cb_buf ignored = CB_BUF_NULL; /* node_start_service tries again, and reports it */
+    uint16_t port;
+    n->loading_server = rpc_server_create(n->rpc);
+    rpc_server_set_unavailable(n->loading_server, CB_RECOVERY_LOADING);
+    if (rpc_server_listen(n->loading_server, n->options->listen_grpc, &port, &ignored) ==
+        RPC_LISTEN_OK) {
+        rpc_server_start(n->loading_server);
+    }
+    cb_buf_fini(&ignored);
+}
+
+static void on_loading_closed(void *data)
+{
+    struct node *n = data;
+    n->loading_server = NULL;
+}
+
+void node_prepare_service(struct node *n, uint64_t memory_limit)
+{
+    upkeep_memory_fit_libraries(memory_limit);
+    n->rpc = rpc_create(&n->loop);
+    rpc_set_io_threads(n->rpc, (unsigned)n->options->io_threads);
+    uv_update_time(&n->loop);
+    CB_ASSERT(uv_timer_init(&n->loop, &n->loading_timer) == 0);
+    CB_ASSERT(uv_timer_start(&n->loading_timer, on_slow_load, SLOW_LOAD_MS, 0) == 0);
+}
+
 void node_start_service(struct node *n, uint64_t memory_limit)
 {
     const struct service_source source = {
@@ -57,9 +91,10 @@ void node_start_service(struct node *n, uint64_t memory_limit)
         .reach = on_reach,
     };
     struct cb_buf error = CB_BUF_NULL;
-    upkeep_memory_fit_libraries(memory_limit);
-    n->rpc = rpc_create(&n->loop);
-    rpc_set_io_threads(n->rpc, (unsigned)n->options->io_threads);
+    CB_ASSERT(uv_timer_stop(&n->loading_timer) == 0);
+    if (n->loading_server != NULL) {
+        rpc_server_close(n->loading_server, 0, on_loading_closed, n); /* the port is free at once */
+    }
     n->dial = service_dial_create(n->rpc, n->clock);
     n->service = service_create(n->rpc, &source, memory_limit);
     if (!service_listen(n->service, n->options->listen_grpc, &error)) {

@@ -58,6 +58,7 @@ struct rpc_server {
     size_t calls;  /* not yet ended */
     struct cb_list streams;
     char leader[CB_ADDRESS_MAX];
+    const char *unavailable; /* may be NULL */
 
     bool started;
     bool closing;
@@ -154,6 +155,9 @@ static void dispatch(struct rpc_server *server,
         cb_log(CB_LOG_WARN, "rpc.calls.full", "max=%u", (unsigned)CB_RPC_CALLS_MAX);
         rpc_call_reject(server->rpc, call, RPC_RESOURCE_EXHAUSTED,
                         "too many calls are open on this server", call_ended, server);
+    } else if (method->path == NULL && server->unavailable != NULL) {
+        rpc_call_reject(server->rpc, call, RPC_UNAVAILABLE, server->unavailable, call_ended,
+                        server);
     } else if (method->path == NULL) {
         rpc_call_reject(server->rpc, call, RPC_UNIMPLEMENTED, "unknown method", call_ended, server);
     } else if (method->on_call != NULL) {
@@ -367,6 +371,11 @@ void rpc_server_start(struct rpc_server *server)
     server->count++; /* the method for all other paths */
     server->started = true;
     rpc_gate_start(server->gate);
+}
+
+void rpc_server_set_unavailable(struct rpc_server *server, const char *message)
+{
+    server->unavailable = message;
 }
 
 void rpc_server_set_leader(struct rpc_server *server, const char *leader)

@@ -60,6 +60,8 @@ CB_MUST_USE enum rpc_listen_result rpc_server_listen(struct rpc_server *server,
                                                      uint16_t *port,
                                                      struct cb_buf *error);
 void rpc_server_start(struct rpc_server *server);
+/* Makes unknown methods fail with RPC_UNAVAILABLE and this message, which is borrowed. */
+void rpc_server_set_unavailable(struct rpc_server *server, const char *message);
 
 /* Stores the leader's address for all services of this server; "" if it is unknown. */
 void rpc_server_set_leader(struct rpc_server *server, const char *leader);

@@ -35,4 +35,7 @@ const char *cb_recovery_for_diverged(void);
  * "{rebuild}". The result is valid until this thread's next call. */
 const char *cb_recovery_fill(const char *text);
 
+/* The message with which a starting node fails all calls. The tool recognizes it. */
+#define CB_RECOVERY_LOADING "it is loading its database"
+
 #endif

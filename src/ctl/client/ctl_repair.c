@@ -132,6 +132,10 @@ void ctl_repair_quorum(const struct ctl_status *s, struct cb_buf *out)
     if (ctl_repair_moved(s, out)) {
         return;
     }
+    if (ctl_status_has_loading(s)) {
+        cb_buf_append_str(out, "wait for the nodes that are loading, and start any that are down");
+        return;
+    }
     const struct ctl_member *best = NULL;
     unsigned members = 0;
     unsigned running = 0;
@@ -175,6 +179,8 @@ void ctl_repair_explain_no_leader(const struct ctl_status *s, struct cb_buf *out
                       "cannot query the node at %s: %s. If this user has no valid "
                       "certificate, " CTL_REPAIR_IDENTITY,
                       rejected->grpc, rejected->tls_error);
+    } else if (hidden == NULL && ctl_status_has_loading(s)) {
+        cb_buf_append_str(out, "there is no leader yet, and a node is loading its database; retry");
     } else if (!has_reply) {
         cb_buf_append_str(out,
                           "no node replies; check the addresses, and that the nodes are running");

@@ -5,6 +5,7 @@
 
 #include "common/base/cb_math.h"
 #include "common/sys/cb_clock.h"
+#include "common/sys/cb_recovery.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_rpc.h"
 
@@ -106,6 +107,7 @@ static void read_reply(const struct ctl_rpc *call, struct ctl_member *m, struct 
     }
     wire_status_clear(reply);
     m->has_timed_out = !call->is_done || call->code == RPC_DEADLINE_EXCEEDED;
+    m->is_loading = call->is_done && strcmp(call->message, CB_RECOVERY_LOADING) == 0;
     if (strncmp(call->message, RPC_TLS_FAILED, strlen(RPC_TLS_FAILED)) == 0) {
         memcpy(m->tls_error, call->message, sizeof(m->tls_error));
     }

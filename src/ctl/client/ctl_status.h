@@ -32,6 +32,7 @@ struct ctl_member {
     uint64_t id;
     bool alive;         /* it answered */
     bool has_timed_out; /* no reply came in time, so it may only be slow */
+    bool is_loading;    /* it is not alive yet, because it loads its database */
     bool serving;       /* the leader, and it takes requests */
     bool is_member;     /* another one, or itself, says so */
     bool voter;
@@ -114,6 +115,8 @@ int ctl_status_margin(const struct ctl_status *s);
 int ctl_status_margin_without(const struct ctl_status *s, const struct ctl_member *m);
 /* NULL: nobody serves. */
 const struct ctl_member *ctl_status_leader(const struct ctl_status *s);
+/* Returns true if some node is loading its database. */
+bool ctl_status_has_loading(const struct ctl_status *s);
 /* Returns the member that others follow although it did not reply to this host, or NULL. `witness`
  * receives one of those followers. */
 const struct ctl_member *ctl_status_hidden_leader(const struct ctl_status *s,
@@ -133,7 +136,7 @@ void ctl_status_advise_upgrade(const struct ctl_status *s,
                                const char *what,
                                uint32_t level,
                                struct cb_buf *out);
-/* Returns the Raft role, or "down" or "tls-error" for a member that did not reply. */
+/* Returns the Raft role, or "down", "loading" or "tls-error" for a member that is not alive. */
 const char *ctl_status_role(const struct ctl_member *m);
 /* Returns why the member is unhealthy, or "" if no reason is known. */
 const char *ctl_status_trouble(const struct ctl_member *m);

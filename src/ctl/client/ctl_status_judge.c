@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/sys/cb_recovery.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/older.h"
 
@@ -27,6 +28,16 @@ const struct ctl_member *ctl_status_leader(const struct ctl_status *s)
         }
     }
     return leader;
+}
+
+bool ctl_status_has_loading(const struct ctl_status *s)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        if (s->members[i].is_loading) {
+            return true;
+        }
+    }
+    return false;
 }
 
 const struct ctl_member *ctl_status_hidden_leader(const struct ctl_status *s,
@@ -101,11 +112,17 @@ const char *ctl_status_problem(const struct ctl_status *s)
 
 const char *ctl_status_role(const struct ctl_member *m)
 {
-    return m->alive ? m->role : m->tls_error[0] != '\0' ? "tls-error" : "down";
+    return m->alive                  ? m->role
+           : m->is_loading           ? "loading"
+           : m->tls_error[0] != '\0' ? "tls-error"
+                                     : "down";
 }
 
 const char *ctl_status_trouble(const struct ctl_member *m)
 {
+    if (m->is_loading) {
+        return CB_RECOVERY_LOADING;
+    }
     /* To the leader, a member with a bad certificate looks like one that is down. */
     return m->trouble[0] != '\0' && m->tls_error[0] != '\0' ? m->tls_error : m->trouble;
 }
@@ -121,8 +138,8 @@ const char *ctl_status_doubt(const struct ctl_status *s, const struct ctl_member
     if (leader == NULL) {
         return "there is no leader";
     }
-    if (m->trouble[0] != '\0' || m->tls_error[0] != '\0') {
-        return m->tls_error[0] != '\0' ? m->tls_error : m->trouble;
+    if (ctl_status_trouble(m)[0] != '\0' || m->tls_error[0] != '\0') {
+        return m->tls_error[0] != '\0' ? m->tls_error : ctl_status_trouble(m);
     }
     if (!m->alive) {
         return "it does not reply to this host";

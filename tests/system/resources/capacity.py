@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A full cluster refuses puts, stays ready, can be drained, and returns its disk space."""
 
+import os
 import signal
 import subprocess
 
@@ -58,5 +59,23 @@ def probes_while_loading(options):
         c.stop("n1")
 
 
+def the_tool_sees_a_load(options):
+    """The node continues once the named pipe has given it the file's contents."""
+    for tls in False, True:
+        with Cluster(options, f"seen-{tls}", nodes=1, tls=tls) as c:
+            c.stop("n1")
+            identity = next(c.dir.rglob("state/identity"))
+            original = identity.rename(c.dir / "identity")
+            os.mkfifo(identity)
+            c.start("n1")
+            until("the role", 20, lambda: c.tool.json("status", c.via_nodes, code=3)["members"][0]["role"] == "loading")
+            findings = c.tool.json("doctor", c.via_nodes, code=3)["findings"]
+            equal([f["check"] for f in findings], ["no_leader", "loading"], "the findings")
+            with identity.open("wb") as pipe:
+                pipe.write(original.replace(identity).read_bytes())
+            with c.client() as client:
+                equal(client.peek(client.put(b"a"))[1], b"a", "a job after the load")
+
+
 if __name__ == "__main__":
-    testing.main([memory_limit, compaction_on_demand, probes_while_loading])
+    testing.main([memory_limit, compaction_on_demand, probes_while_loading, the_tool_sees_a_load])

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/sys/cb_recovery.h"
 #include "common/wire/wire_cluster.h"
 #include "ctl/client/ctl_rpc.h"
 
@@ -66,10 +67,14 @@ read_reply(const struct wire_status *s, uint64_t cluster, uint64_t id, struct fi
 /* A peer that rejects the handshake or the call is running, and may be the member. */
 static void read_failure(const struct ctl_rpc *call, struct finding *f)
 {
-    bool is_silent = call->code == RPC_DEADLINE_EXCEEDED ||
-                     (call->code == RPC_UNAVAILABLE && !rpc_is_tls_failure(call->message));
+    bool is_loading = strcmp(call->message, CB_RECOVERY_LOADING) == 0;
+    bool is_silent =
+        call->code == RPC_DEADLINE_EXCEEDED ||
+        (call->code == RPC_UNAVAILABLE && !is_loading && !rpc_is_tls_failure(call->message));
     f->kind = is_silent ? MEMBER_LOST : MEMBER_UNKNOWN;
-    f->advice = "Use an operator bundle that it accepts (COOLBEANS_IDENTITY=FILE), or stop it";
+    f->advice =
+        is_loading ? "Wait until it has started"
+                   : "Use an operator bundle that it accepts (COOLBEANS_IDENTITY=FILE), or stop it";
     (void)snprintf(f->text, TEXT_MAX, "%s%s",
                    is_silent ? "does not reply" : "unknown: ", is_silent ? "" : call->message);
 }

@@ -53,8 +53,8 @@ static void print_fix(struct cb_buf *fix, FILE *out)
 /* The others may know more than this tool could find out. */
 static void print_no_leader(const struct ctl_status *s, FILE *out)
 {
-    bool is_one_there = false;
-    bool has_begun = false;
+    bool is_one_there = ctl_status_has_loading(s);
+    bool has_begun = is_one_there;
     bool has_tls_error = false;
     bool is_misplaced = false;
     const struct ctl_member *witness;
@@ -138,9 +138,9 @@ static void print_troubles(const struct ctl_status *s, FILE *out)
 {
     for (unsigned i = 0; i < s->n; i++) {
         const struct ctl_member *m = &s->members[i];
-        if (m->tls_error[0] != '\0') {
+        if (m->is_loading || m->tls_error[0] != '\0') {
             fprintf(out, "\n%s at %s: %s.\n", m->name[0] != '\0' ? m->name : "The node", m->grpc,
-                    m->tls_error);
+                    m->is_loading ? ctl_status_trouble(m) : m->tls_error);
         } else if (m->misplaced[0] != '\0') {
             fprintf(out, "\n%s: check that each host has its own bundle or --name.\n",
                     m->misplaced);

@@ -216,7 +216,7 @@ static void judge_quorum(const struct visit *v)
     bool has_tls_error = false;
     for (unsigned i = 0; i < s->n; i++) {
         voters += s->members[i].voter;
-        alive += s->members[i].alive;
+        alive += s->members[i].alive || s->members[i].is_loading;
         has_tls_error |= s->members[i].tls_error[0] != '\0';
     }
     if (alive == 0) {
@@ -446,6 +446,8 @@ judge_member(const struct visit *v, const struct ctl_member *m, const struct doc
     }
     if (m->tls_error[0] != '\0') {
         found(v, &check_tls_handshake, "%s", m->tls_error);
+    } else if (m->is_loading) {
+        found(v, &check_loading, "%s", ctl_status_trouble(m));
     } else if (m->alive && d->files_deleted != 0) { /* any other advice could be a restart */
         found(v, &check_files_deleted, "its database, identity or Raft log was deleted or moved");
     } else if (m->alive || m->is_member || v->leader != NULL) { /* else it is just an address */

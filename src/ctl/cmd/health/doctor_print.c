@@ -28,7 +28,10 @@ static void print_member(FILE *out, const struct ctl_member *m, const struct doc
 {
     fprintf(out, "node %s: ", doctor_name_of(m));
     if (!m->alive) {
-        fprintf(out, "%s\n", m->tls_error[0] != '\0' ? m->tls_error : "unreachable");
+        fprintf(out, "%s\n",
+                m->tls_error[0] != '\0' ? m->tls_error
+                : m->is_loading         ? "loading"
+                                        : "unreachable");
         return;
     }
     fprintf(out, "%s, version %s", m->role, m->version);

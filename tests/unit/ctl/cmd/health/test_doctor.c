@@ -398,6 +398,21 @@ static void recovery_is_advised_for_the_latest_log_and_only_without_a_majority(v
     }
 }
 
+static void a_loading_member_is_neither_replaced_nor_given_up(void **state)
+{
+    (void)state;
+    struct cb_buf fix = CB_BUF_NULL;
+    healthy(3);
+    take_down(n2);
+    take_down(n3);
+    n3->is_loading = true;
+    n1->serving = false;
+    ctl_repair_quorum(&facts.status, &fix);
+    assert_null(strstr(text_of(&fix), "coolbeans recover"));
+    expect("cluster no_leader, n2 down, n3 loading");
+    cb_buf_fini(&fix);
+}
+
 static void different_histories_are_not_blamed_on_the_network(void **state)
 {
     (void)state;
@@ -548,6 +563,7 @@ int main(void)
         cmocka_unit_test(every_fix_can_be_filled_in),
         cmocka_unit_test(only_an_empty_node_is_advised_to_replace_a_member),
         cmocka_unit_test(recovery_is_advised_for_the_latest_log_and_only_without_a_majority),
+        cmocka_unit_test(a_loading_member_is_neither_replaced_nor_given_up),
         cmocka_unit_test(different_histories_are_not_blamed_on_the_network),
         cmocka_unit_test(a_begun_upgrade_lists_only_the_remaining_hosts),
         cmocka_unit_test(a_leader_that_rejects_the_handshake_is_not_missing),
