@@ -5,6 +5,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_sort.h"
 #include "ctl/client/ctl_admin.h"
+#include "ctl/client/ctl_policies.h"
 #include "ctl/jobs/jobs_route.h"
 
 /* A list has few tubes: the selected one, and those that hold its dead letters. */
@@ -34,6 +35,7 @@ add(struct ctl_action *a, const struct wire_job_row *job, const char *tube, bool
     e.state = keeps_state ? e.state : 0;
     cb_buf_append(&a->jobs, &e, sizeof(e));
     a->count++;
+    a->delayed += job->state == CB_STATE_DELAYED;
     a->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == CB_STATE_READY;
     a->retrying += job->condition == CB_CONDITION_RETRYING;
 }
@@ -42,7 +44,17 @@ struct listing {
     struct ctl_action *action;
     const struct ctl_selection *selection;
     bool is_in_namespace;
+    struct ctl_policies policies; /* only for a selection by age */
 };
+
+/* A dead letter keeps its key, and an older leader reports none, so there the policy decides. */
+static bool may_hold_newer_put(const struct listing *l, const struct wire_job_row *job)
+{
+    struct cb_span tube = job->tube.len > 0 ? job->tube : cb_span_str(l->selection->tube);
+    return job->state != CB_STATE_BURIED && job->revision != CB_REVISION_FINAL &&
+           ((job->revision != CB_REVISION_UNKNOWN && job->origin.len == 0) ||
+            ctl_policies_have(&l->policies, tube, CB_POLICY_UNIQUE));
+}
 
 static void choose(void *data, const struct wire_job_row *job)
 {
@@ -55,7 +67,10 @@ static void choose(void *data, const struct wire_job_row *job)
         (has_left && a->op == CB_OP_JOB_BURY)) {
         return;
     }
-    if (jobs_can_change(a->op, job)) {
+    bool can_change = jobs_can_change(a->op, job);
+    if (can_change && s->filter.has_age && !has_left && may_hold_newer_put(l, job)) {
+        a->with_key++;
+    } else if (can_change) {
         add(a, job, s->tube, s->state != 0 || s->condition != CB_CONDITION_NONE);
     } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
@@ -116,8 +131,10 @@ bool ctl_action_list(struct ctl_action *a,
     bool ok =
         a->from != 0 || (prepare(a, q, &s) && ctl_queue_check_selection(q, &s, &row, &a->below_id));
     s.filter.below_id = a->below_id;
-    ok = ok && ctl_queue_grep(q, &query, &s.filter, UINT64_MAX, choose,
-                              &(struct listing){a, &s, q->targets->ns != NULL});
+    struct listing l = {.action = a, .selection = &s, .is_in_namespace = q->targets->ns != NULL};
+    ok = ok && (!s.filter.has_age || ctl_policies_read(q->leader, &l.policies)) &&
+         ctl_queue_grep(q, &query, &s.filter, UINT64_MAX, choose, &l);
+    ctl_policies_fini(&l.policies);
     a->from = query.from;
     if (a->from == 0 && a->limit != 0 && a->count > a->limit) {
         cb_sort(a->jobs.base, a->count, sizeof(struct seen_job), by_place);

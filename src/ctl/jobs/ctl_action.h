@@ -17,8 +17,9 @@ struct ctl_action {
     struct jobs_change batch; /* only its `to` */
     uint64_t limit;           /* 0: none */
 
-    uint64_t count, tried, done;     /* jobs that were listed, sent, and changed */
-    uint64_t dead_letters, retrying; /* of the listed jobs */
+    uint64_t count, tried, done;              /* jobs that were listed, sent, and changed */
+    uint64_t dead_letters, retrying, delayed; /* of the listed jobs */
+    uint64_t with_key; /* left out, because their age may not be that of their work */
     /* Failed jobs that cannot be redriven: only Symfony can, or a namespace hides their origin. */
     uint64_t of_symfony, from_outside;
     uint64_t from;     /* where an unfinished listing continues; otherwise 0 */

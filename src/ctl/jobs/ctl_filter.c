@@ -39,7 +39,10 @@ const char *ctl_filter_add_field(struct ctl_filter *f, const char *text)
 
 struct wire_job_query ctl_selection_query(const struct ctl_selection *s)
 {
-    struct wire_job_query query = {.state = s->state, .condition = s->condition};
+    struct wire_job_query query = {.state = s->state,
+                                   .condition = s->condition,
+                                   .min_age_ms = s->filter.min_age_ms,
+                                   .age_below_ms = s->filter.age_below_ms};
     (void)snprintf(query.tube, sizeof(query.tube), "%s", s->tube);
     if (s->filter.group != NULL) {
         query.group_len = cb_group_name(cb_span_str(s->filter.group), query.group).len;
@@ -49,7 +52,7 @@ struct wire_job_query ctl_selection_query(const struct ctl_selection *s)
 
 bool ctl_filter_needs_bodies(const struct ctl_filter *f)
 {
-    return f->grep != NULL || f->n_fields > 0 || f->accepts != NULL || f->schedule != NULL;
+    return f->grep[0] != NULL || f->n_fields > 0 || f->accepts != NULL || f->schedule != NULL;
 }
 
 static bool is_never_escaped(int c)
@@ -194,6 +197,11 @@ bool ctl_filter_matches(const struct ctl_filter *f,
             return false;
         }
     }
-    return f->grep == NULL || ctl_body_contains(body, f->grep) ||
-           ctl_body_contains(error, f->grep) || decoded_contains(body, f->grep);
+    for (const char *const *text = f->grep; *text != NULL; text++) {
+        if (!ctl_body_contains(body, *text) && !ctl_body_contains(error, *text) &&
+            !decoded_contains(body, *text)) {
+            return false;
+        }
+    }
+    return true;
 }

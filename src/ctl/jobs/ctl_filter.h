@@ -19,11 +19,13 @@ struct ctl_filter_field {
 
 /* A job must match all parts. */
 struct ctl_filter {
-    const char *grep;     /* NULL: any */
     const char *group;    /* NULL: any */
     const char *schedule; /* that put the job, as the history knows; NULL: any */
+    const char *grep[CB_OPTION_LIST_MAX + 1]; /* up to the first NULL */
     struct ctl_filter_field fields[CB_OPTION_LIST_MAX];
     size_t n_fields;
+    uint64_t min_age_ms, age_below_ms; /* since the first put; 0: any */
+    bool has_age;                      /* one of these was given */
     uint64_t below_id; /* 0: any. It ends a listing from the oldest job while producers continue. */
     /* NULL: any. It gets a listed job with its body and its error text. */
     bool (*accepts)(const void *data, const struct wire_job_row *job);

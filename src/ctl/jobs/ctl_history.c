@@ -354,7 +354,9 @@ static void narrow(struct ctl_history_listing *l, struct cb_span group)
         /* A longer value ends with a digest. */
         require(&l->query, cb_span(field->value, cb_min(field->value_len, CB_GROUP_NAME_MAX / 2)));
     }
-    require(&l->query, span_or_empty(l->filter->grep));
+    for (const char *const *text = l->filter->grep; *text != NULL; text++) {
+        require(&l->query, cb_span_str(*text));
+    }
 }
 
 static bool matches(const struct list *l, const struct wire_record *r)
@@ -364,11 +366,15 @@ static bool matches(const struct list *l, const struct wire_record *r)
         (filter->schedule != NULL && !is_run_of(r, filter->schedule))) {
         return false;
     }
-    bool is_match = ctl_filter_matches(filter, r->body, r->size, CB_SPAN_NULL);
-    for (uint32_t i = 0; i < r->n_steps && !is_match; i++) {
-        is_match = r->steps[i].kind == CB_STEP_ERROR &&
-                   ctl_filter_matches(filter, r->body, r->size, r->steps[i].text);
+    struct cb_buf errors = CB_BUF_NULL; /* no searched text has the NUL that separates them */
+    for (uint32_t i = 0; i < r->n_steps; i++) {
+        if (r->steps[i].kind == CB_STEP_ERROR) {
+            cb_buf_append(&errors, r->steps[i].text.ptr, r->steps[i].text.len);
+            cb_buf_append(&errors, "", 1);
+        }
     }
+    bool is_match = ctl_filter_matches(filter, r->body, r->size, cb_buf_span(&errors));
+    cb_buf_fini(&errors);
     return is_match;
 }
 

@@ -258,13 +258,14 @@ static bool visit_page(struct ctl_queue *q,
     struct wire_job_query sent = *query;
     bool needs_bodies = ctl_filter_needs_bodies(filter);
     sent.body_bytes = needs_bodies ? CB_JOB_SIZE_MAX : query->body_bytes;
-    bool ok = ctl_queue_page(q, sent, needs_bodies ? UINT64_MAX : *limit, &page);
+    bool ok = ctl_queue_page(
+        q, sent, needs_bodies || filter->age_below_ms != 0 ? UINT64_MAX : *limit, &page);
     bool adds_errors =
         q->backup == NULL && (query->condition != CB_CONDITION_NONE || filter->accepts != NULL ||
-                              (filter->searches_errors && filter->grep != NULL));
+                              (filter->searches_errors && filter->grep[0] != NULL));
     if (ok && adds_errors) {
         ctl_history_add_errors(ctl_queue_history(q), page.jobs, page.n_jobs);
-        ok = !filter->needs_errors || filter->grep == NULL ||
+        ok = !filter->needs_errors || filter->grep[0] == NULL ||
              !ctl_history_coverage(q->history)->exists || ctl_history_check(q->history, q->error);
     }
     bool is_run[WIRE_PAGE_ROWS_MAX];
@@ -273,15 +274,17 @@ static bool visit_page(struct ctl_queue *q,
                                       filter->schedule, is_run, q->error));
     uint64_t below_id = filter->below_id != 0 ? filter->below_id : UINT64_MAX;
     uint32_t i = 0;
+    /* An older leader ignores `age_below_ms`. */
     for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
         if (job->id < below_id && (filter->schedule == NULL || is_run[i]) &&
+            (filter->age_below_ms == 0 || job->age_ms < filter->age_below_ms) &&
             ctl_filter_matches(filter, job->body, job->size, job->error) &&
             (filter->accepts == NULL || filter->accepts(filter->data, job))) {
             job->body.len = cb_min(job->body.len, query->body_bytes);
             visit(data, job);
             --*limit;
-        } else if (adds_errors && filter->grep != NULL) {
+        } else if (adds_errors && filter->grep[0] != NULL) {
             q->unsearched += ctl_history_may_lack_error(q->history, job);
         }
     }

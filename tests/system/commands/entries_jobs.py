@@ -89,7 +89,7 @@ class KickSelected(WithJobs):
     command = "kick"
 
     def arguments(self, nth):
-        return [self.name, "--grep=buried-1", self.c.via_proxy]
+        return [self.name, "--grep=buried-1", "--grep=t", "--failed", "--newer-than=1h", self.c.via_proxy]
 
     def verify(self, results):
         kicked = [body for body in self.buried if b"buried-1" in body]

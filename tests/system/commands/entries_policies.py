@@ -84,4 +84,11 @@ class Redrive(WithJobs):
         expect(self.c, self.name, ready=self.ready + self.buried, delayed=self.delayed)
 
 
-ENTRIES = [Set, Unset, Apply, NamespaceSet, Redrive]
+class RedriveIds(Redrive):
+    repeated, each = (0, 1), 10
+
+    def arguments(self, nth):
+        return [*(f"--id={job}" for job in self.jobs["buried"].values()), self.c.via_nodes]
+
+
+ENTRIES = [Set, Unset, Apply, NamespaceSet, Redrive, RedriveIds]

@@ -3,7 +3,7 @@ cb_split_test(routes e2e "older_releases_have_the_same_effect;an_outage_selects_
 cb_system_test(commands short)
 cb_split_test(failures e2e old_leader RELEASES 2f245bae)
 cb_split_test(groups e2e "an_old_tool_lists_a_blocked_tube;an_old_leader_ignores_no_selection" RELEASES 2f245bae)
-cb_system_test(selections e2e)
+cb_split_test(selections e2e "by_age_and_by_id;by_age_under_older_leaders" RELEASES 42e8bb6f b500893e)
 cb_system_test(page e2e)
 cb_system_test(questions long)
 cb_system_test(login short)

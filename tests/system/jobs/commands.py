@@ -33,6 +33,7 @@ def listing_and_steering(tool, client):
     equal(ids(tool, "mail", "--sort", "priority"), [b, c, a], "by priority")
     equal(ids(tool, "mail", "--sort", "newest", "--priority-below", 8), [held, c, b], "the urgent ones")
     equal(ids(tool, "mail", "--older-than", "1h"), [], "the old ones")
+    equal(ids(tool, "mail", "--newer-than", "1h", "--grep=he", "--grep=lo"), [a, b, c, held], "the new ones")
     equal(ids(tool, "mail", "--start", tool.json("jobs", "mail", "-n", 3)["next"]), [held, late], "the second page")
     equal(tool.json("bury", a, b), {"buried": 2}, "bury")
     equal([(j["id"], j["priority"]) for j in tool.json("jobs", "mail", "--state", "buried")["jobs"]], [(a, 9), (b, 5)], "buried")
@@ -66,6 +67,11 @@ def bad_input(tool, _client):
     tool.refuses("expected TUBE", "clear", code=2)
     tool.refuses("expected job ids", "kick", code=2)
     tool.refuses("not one of", "clear", "mail", "--state", "burried", "--yes", code=2)
+    for words in (["clear", "mail", "--yes", "--older-than=0"], ["bury", "mail", "--newer-than=1h", "--state=any"],
+                  ["kick", "mail", "--older-than=1h"], ["clear", "mail", "--yes", "--failed", "--newer-than=0"],
+                  ["clear", "mail", "--yes", "--grep=", "--grep=x"], ["jobs", "--finished", "--newer-than=1h"],
+                  ["redrive"], ["redrive", "mail", "--id=1"], ["redrive", "--id=x"]):
+        tool(*words, code=2)
     tool.refuses("there is no tube nosuch", "jobs", "nosuch")
     tool.refuses("-z", "put", "mail", feed=bytes(70000))
     tool.refuses("no job can hold", "put", "mail", feed=bytes(5 << 20))
@@ -130,6 +136,7 @@ def three_nodes(options):
             other.tool("put", "nasty", "x", other.via_proxy)
             equal(len(ids(Tool(options, "--dir", other.dir), "nasty")), 1, "jobs with --dir")
             Tool(options, "--proxy", other.listen, "--nodes", follower).refuses("another cluster", "clear", "nasty", "--yes")
+            Tool(options, "--proxy", other.listen, "--nodes", follower).refuses("another cluster", "redrive", "--id=1")
         tail_through_a_failover(tool, client, cluster)
         cluster.kill(*cluster.followers())
         # It may still believe that it leads, but must not answer from that belief.

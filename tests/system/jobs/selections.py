@@ -6,8 +6,9 @@ import collections
 import dataclasses
 import json
 import random
+import time
 
-from cbtest import dashboard, testing
+from cbtest import dashboard, releases, testing
 from cbtest.cluster import Cluster
 from cbtest.jobs import read_jobs
 from cbtest.ports import free_address
@@ -298,5 +299,54 @@ def actions_take_the_listed_jobs(options):
             check(user.changed.total() > ROUNDS, "the selections were nearly all empty")
 
 
+def by_age_and_by_id(options, release=None):
+    def put_all(name):
+        """Returns a ready job, a delayed one, a dead letter with a key, and a ready job with a key."""
+        client.use("plain")
+        jobs = [client.put(f"{name} now".encode()), client.put(f"{name} later".encode(), delay=LONG_S)]
+        client.use("keyed")
+        jobs += [client.put(json.dumps({"id": f"{name}{n}"}).encode()) for n in range(2)]
+        client.release(client.reserve_job(jobs[2])[0])
+        return jobs
+
+    def listed(*words):
+        return [job["id"] for job in tool.json("jobs", *words)["jobs"]]
+
+    def between():
+        """Returns an age in the middle of the gap."""
+        return f"{round(time.monotonic() - middle)}s"
+
+    gap_s = 12
+    c = Cluster(options, "age", nodes=1)
+    if release:
+        c.bins["n1"] = c.bins["p1"] = releases.programs(options, release)
+    with c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        tool("policy", "set", "keyed", "unique=json:id", "max-attempts=1", "dead-letter=dead")
+        old, middle = put_all("old"), time.monotonic() + gap_s / 2
+        time.sleep(gap_s)  # only time makes jobs older, and a loaded host needs the margin
+        new = put_all("new")
+        equal(listed("plain", "--older-than", between()), old[:2], "the old jobs")
+        equal(listed("plain", "--newer-than", between(), "-n", 1), new[:1], "the first new job")
+        equal(listed("plain", "--grep=old", "--grep=later"), [old[1]], "the job with both texts")
+        done = tool("clear", "keyed", "--state=ready", "--older-than", between(), "--yes")
+        equal((listed("keyed"), "Skipped 1 " in done.stderr), ([old[3], new[3]], True), "the jobs with keys")
+        tool("clear", "keyed", "--failed", "--older-than", between(), "--yes")
+        equal(listed("dead"), [new[2]], "the dead letters")
+        equal(tool.json("redrive", "dead", "--failed", "--older-than", between()), {"redriven": 0}, "old ones")
+        equal(tool.json("redrive", "--id", new[2], "--id", new[2], code=1), {"redriven": 1}, "an id, twice")
+        equal(client.stats_job(new[2])["tube"], "keyed", "its tube")
+        tool("bury", "plain", "--state=ready", "--newer-than", between())
+        equal(listed("plain", "--failed"), [new[0]], "the buried jobs")
+        tool("kick", "plain", "--state=delayed", "--older-than", between())
+        equal(listed("plain", "--state=delayed"), [new[1]], "the delayed jobs")
+        check(" 1 delayed" in tool("bury", "plain", "--grep=later").stderr, "bury does not count the delayed job")
+
+
+def by_age_under_older_leaders(options):
+    for release in releases.FIFTH, "b500893e":
+        by_age_and_by_id(options, release)
+
+
 if __name__ == "__main__":
-    testing.main([actions_take_the_listed_jobs])
+    testing.main([actions_take_the_listed_jobs, by_age_and_by_id, by_age_under_older_leaders])

@@ -111,7 +111,7 @@ struct ctl_selection dashboard_selection(const struct dashboard_args *a)
     return (struct ctl_selection){.tube = a->tube,
                                   .state = a->state,
                                   .condition = a->condition,
-                                  .filter = {.grep = a->grep,
+                                  .filter = {.grep = {a->grep},
                                              .group = a->group,
                                              .schedule = a->schedule,
                                              .accepts = a->kind != 0 ? has_kind : NULL,

@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "ctl/cli/ctl_text.h"
@@ -101,33 +100,15 @@ struct change_options {
             .help = "take a reserved job from its worker, which may still be running it"           \
     }
 
-/* A mistyped id stops everything before it begins. A job that refuses does not stop the others. */
 static enum cli_exit change_each(struct cli *cli, enum cb_op op, uint32_t state)
 {
     const struct change_options *o = cli->options;
-    uint64_t id, tried = 0, done = 0;
-    for (char **word = cli->operands; *word != NULL; word++) {
-        if (!ctl_text_read_number(*word, "a job's id", &id, &cli->error)) {
-            return CLI_USAGE;
-        }
+    struct selection_ids ids = {(const char *const *)cli->operands, 0, state, o->limit};
+    while (ids.words[ids.n] != NULL) {
+        ids.n++;
     }
     cli->needs = o->force ? CLI_NODES : cli->needs;
-    struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL) {
-        return CLI_FAILED;
-    }
-    for (; cli->operands[tried] != NULL && (o->limit == 0 || done < o->limit); tried++) {
-        id = strtoull(cli->operands[tried], NULL, 10);
-        enum jobs_result result =
-            jobs_change_id(q, op, id, state, (struct jobs_change){.force = o->force});
-        done += result == JOBS_DONE;
-        if (result == JOBS_UNKNOWN) {
-            return CLI_FAILED; /* without an answer no count would be true */
-        }
-        cli_print_error(cli);
-    }
-    selection_print_count(cli, op, done);
-    return done == tried ? CLI_DONE : CLI_FAILED;
+    return selection_act_on_ids(cli, op, ids, (struct jobs_change){.force = o->force});
 }
 
 static enum cli_exit change_selected(struct cli *cli, enum cb_op op, const struct ctl_selection *s)
@@ -236,9 +217,10 @@ const struct cli_command cmd_bury = {
     .most = INT_MAX,
     .summary = "bury jobs until they are kicked",
     .description = "Buries jobs. A reserved job needs --force, and a TUBE needs a selection "
-                   "other than --state. Both need access to the nodes.",
+                   "other than --state. Both need access to the nodes. A delayed job loses its "
+                   "due time.",
     .examples = "coolbeans bury 17\n"
-                "coolbeans bury exports --where tenant=7",
+                "coolbeans bury exports --state ready --where tenant=7",
     .effect = CLI_CHANGES,
     .scope = CLI_SCOPED,
     .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_PREFERS_NODES,
@@ -349,6 +331,7 @@ const struct cli_command cmd_clear = {
                    "those. Keeps a job that is reserved by then, has left the given state, or was "
                    "updated by a put.",
     .examples = "coolbeans clear emails --state buried\n"
+                "coolbeans clear emails --failed --older-than 7d\n"
                 "coolbeans clear exports --where tenant=7",
     .effect = CLI_CHANGES,
     .scope = CLI_SCOPED,

@@ -18,7 +18,7 @@
 #include "ctl/jobs/ctl_record.h"
 
 struct list_options {
-    const char *backup, *sort, *older_than, *since, *until, *schedule;
+    const char *backup, *sort, *since, *until, *schedule;
     struct selection_options selection;
     uint64_t limit, from, priority, body_bytes;
     bool raw, activity, finished;
@@ -261,14 +261,12 @@ static bool read_query(struct cli *cli, struct ctl_selection *s, struct wire_job
 {
     const struct list_options *o = cli->options;
     struct cb_buf *error = &cli->error;
-    uint32_t age_s;
     if (!selection_parse(cli, &o->selection, cli->operands[0], s)) {
         return false;
     }
     s->filter.schedule = o->schedule;
     *query = ctl_selection_query(s);
-    if (!ctl_text_read_order(o->sort != NULL ? o->sort : "oldest", &query->order, error) ||
-        !ctl_text_read_seconds(o->older_than, &age_s, error)) {
+    if (!ctl_text_read_order(o->sort != NULL ? o->sort : "oldest", &query->order, error)) {
         return false;
     }
     if (query->order == WIRE_ORDER_PRIORITY && query->state > CB_STATE_READY) {
@@ -276,7 +274,6 @@ static bool read_query(struct cli *cli, struct ctl_selection *s, struct wire_job
     }
     query->from = o->from;
     query->body_bytes = (uint32_t)o->body_bytes;
-    query->min_age_ms = (uint64_t)age_s * 1000;
     query->priority_below = o->priority;
     return true;
 }
@@ -353,7 +350,7 @@ run_finished(struct cli *cli, const struct ctl_selection *s, const struct wire_j
         fputs("warning: --since is later than --until, so no job matches\n", stderr);
     }
     if (s->condition != CB_CONDITION_NONE || o->backup != NULL || s->state != 0 ||
-        query->min_age_ms != 0 || query->priority_below != 0 ||
+        query->min_age_ms != 0 || query->age_below_ms != 0 || query->priority_below != 0 ||
         query->order == WIRE_ORDER_PRIORITY) {
         return cli_usage(
             cli,
@@ -411,8 +408,6 @@ static const struct cb_option jobs_flags[] = {
     {CLI_OPTION(list_options, schedule, "schedule", STRING, "NAME"),
      .help = "only jobs that this schedule has put; it needs the policy 'keep'"},
     SELECTION_FLAGS(list_options, "only ready, reserved, delayed or buried jobs"),
-    {CLI_OPTION(list_options, older_than, "older-than", STRING, "TIME"), .def = "0s",
-     .help = "only jobs of at least this age"},
     {CLI_OPTION(list_options, priority, "priority-below", NUMBER, "N"), .min = 1,
      .help = "only jobs that are more urgent than N"},
     {CLI_OPTION(list_options, sort, "sort", STRING, "ORDER"),

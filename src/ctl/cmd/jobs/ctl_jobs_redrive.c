@@ -6,6 +6,7 @@
 struct redrive_options {
     const char *to, *origin;
     struct selection_options selection;
+    struct cb_option_list ids;
     uint64_t rate;
 };
 
@@ -42,6 +43,15 @@ static enum cli_exit run_redrive(struct cli *cli)
         (o->origin != NULL && !ctl_text_check_tube(o->origin, &cli->error))) {
         return CLI_USAGE;
     }
+    bool has_others =
+        tube != NULL || selection_is_narrow(&o->selection) || o->origin != NULL || o->rate != 0;
+    if (o->ids.len > 0 ? has_others : tube == NULL) {
+        return cli_usage(cli, "expected TUBE, or --id with no more than --state and --to");
+    }
+    if (tube == NULL) {
+        const struct selection_ids ids = {.words = o->ids.items, .n = o->ids.len, .state = s.state};
+        return selection_act_on_ids(cli, CB_OP_REDRIVE, ids, (struct jobs_change){.to = o->to});
+    }
     s.filter.searches_errors = true; /* it takes only failed jobs */
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     if (q == NULL || !ctl_policies_read(q->leader, &r->policies) ||
@@ -67,6 +77,8 @@ static enum cli_exit run_redrive(struct cli *cli)
 }
 
 static const struct cb_option redrive_flags[] = {
+    {CLI_OPTION(redrive_options, ids, "id", LIST, "ID"),
+     .help = "redrive this job instead of a tube's; can be repeated"},
     {CLI_OPTION(redrive_options, to, "to", STRING, "TUBE"),
      .help = "move the jobs to this tube instead"},
     {CLI_OPTION(redrive_options, rate, "rate", NUMBER, "N"), .min = 1, .max = UINT32_MAX,
@@ -78,8 +90,7 @@ static const struct cb_option redrive_flags[] = {
 
 const struct cli_command cmd_redrive = {
     .name = "redrive",
-    .operands = "TUBE",
-    .least = 1,
+    .operands = "TUBE | --id ID",
     .most = 1,
     .summary = "return buried and dead-lettered jobs to work",
     .description =
@@ -88,6 +99,7 @@ const struct cli_command cmd_redrive = {
         "came from. The jobs are listed first, so one that fails again is not redriven twice. "
         "--grep also searches error texts.",
     .examples = "coolbeans redrive failed --rate 50\n"
+                "coolbeans redrive --id 17\n"
                 "coolbeans redrive emails --grep example.org --to emails-slow",
     .effect = CLI_CHANGES,
     .scope = CLI_SCOPED,

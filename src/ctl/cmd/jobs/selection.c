@@ -1,6 +1,7 @@
 #include "ctl/cmd/jobs/selection.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -18,6 +19,27 @@ static const char *const participles[CB_OP_END] = {[CB_OP_JOB_DELETE] = "deleted
                                                    [CB_OP_JOB_KICK] = "kicked",
                                                    [CB_OP_REDRIVE] = "redriven"};
 
+static bool parse_age(struct cli *cli, const struct selection_options *o, struct ctl_selection *s)
+{
+    uint32_t older_s = 0, newer_s = 0;
+    if ((o->older_than != NULL && !ctl_text_read_seconds(o->older_than, &older_s, &cli->error)) ||
+        (o->newer_than != NULL && !ctl_text_read_seconds(o->newer_than, &newer_s, &cli->error))) {
+        return false;
+    }
+    s->filter.has_age = o->older_than != NULL || o->newer_than != NULL;
+    s->filter.min_age_ms = (uint64_t)older_s * 1000;
+    s->filter.age_below_ms = o->newer_than != NULL ? (uint64_t)newer_s * 1000 : 0;
+    if (o->newer_than != NULL && newer_s <= older_s) {
+        return CB_FAIL(&cli->error, "no job can match: --newer-than must be above %s",
+                       older_s > 0 ? "--older-than" : "0");
+    }
+    return !s->filter.has_age || cli->command->effect == CLI_READS || s->state != 0 ||
+           s->condition != CB_CONDITION_NONE ||
+           CB_FAIL(&cli->error,
+                   "age counts from a job's first put, so an old job may not even be due; "
+                   "add --state, --failed or --retrying");
+}
+
 bool selection_parse(struct cli *cli,
                      const struct selection_options *o,
                      const char *tube,
@@ -28,13 +50,16 @@ bool selection_parse(struct cli *cli,
                                   .condition = o->failed     ? CB_CONDITION_FAILED
                                                : o->retrying ? CB_CONDITION_RETRYING
                                                              : 0,
-                                  .filter = {.grep = o->grep, .group = o->group}};
+                                  .filter = {.group = o->group}};
     if (o->failed && o->retrying) {
         return CB_FAIL(error, "give --failed or --retrying, not both");
     }
-    /* An unset shell variable must not select every job. */
-    if (o->grep != NULL && o->grep[0] == '\0') {
-        return CB_FAIL(error, "the text of --grep is empty; leave out --grep to select all jobs");
+    for (size_t i = 0; i < o->grep.len; i++) {
+        out->filter.grep[i] = o->grep.items[i];
+        if (o->grep.items[i][0] == '\0') { /* an unset shell variable must not select every job */
+            return CB_FAIL(error,
+                           "the text of --grep is empty; leave out --grep to select all jobs");
+        }
     }
     for (size_t i = 0; i < o->where.len; i++) {
         const char *why = ctl_filter_add_field(&out->filter, o->where.items[i]);
@@ -45,7 +70,8 @@ bool selection_parse(struct cli *cli,
         }
     }
     return (tube == NULL || ctl_text_check_tube(tube, error)) &&
-           (o->state == NULL || ctl_text_read_state(o->state, &out->state, error));
+           (o->state == NULL || ctl_text_read_state(o->state, &out->state, error)) &&
+           parse_age(cli, o, out);
 }
 
 bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s)
@@ -91,7 +117,7 @@ static bool is_confirmed(struct cli *cli, const struct ctl_selection *s, const s
             : s->state != 0                         ? ctl_text_state(s->state)
                                                     : "ready, delayed or buried",
             ctl_text_plural(a->count), s->tube,
-            s->filter.group != NULL || ctl_filter_needs_bodies(&s->filter)
+            s->filter.group != NULL || s->filter.has_age || ctl_filter_needs_bodies(&s->filter)
                 ? ", matching the selection"
                 : "");
     if (s->condition != CB_CONDITION_RETRYING && a->dead_letters + a->retrying > 0) {
@@ -157,6 +183,12 @@ static void print_result(struct cli *cli, const struct ctl_action *a)
                 " dead letter%s from outside the namespace, which only an operator can redrive.\n",
                 a->from_outside, ctl_text_plural(a->from_outside));
     }
+    if (a->with_key > 0) {
+        fprintf(stderr,
+                "Skipped %" PRIu64
+                " waiting job%s with a unique key, which may hold a newer put's work.\n",
+                a->with_key, ctl_text_plural(a->with_key));
+    }
     if (a->done < a->count) {
         fprintf(stderr, "Skipped %" PRIu64 " job%s: reserved, deleted or changed meanwhile.\n",
                 a->count - a->done, ctl_text_plural(a->count - a->done));
@@ -174,6 +206,12 @@ enum cli_exit selection_act(struct cli *cli,
     if (leader != NULL) {
         ctl_status_warn_of_migration(leader);
     }
+    if (ok && a.op == CB_OP_JOB_BURY && a.delayed > 0) {
+        fprintf(stderr,
+                "warning: this drops the due time of %" PRIu64 " delayed job%s, which a kick "
+                "then makes ready at once; --state ready spares delayed jobs\n",
+                a.delayed, ctl_text_plural(a.delayed));
+    }
     ok = ok && (a.op != CB_OP_JOB_DELETE || a.count == 0 || is_confirmed(cli, s, &a)) &&
          apply_all(&a, q, rate);
     if (ok) {
@@ -181,4 +219,33 @@ enum cli_exit selection_act(struct cli *cli,
     }
     ctl_action_fini(&a);
     return ok ? CLI_DONE : CLI_FAILED;
+}
+
+/* A mistyped id stops everything before it begins. A job that refuses does not stop the others. */
+enum cli_exit selection_act_on_ids(struct cli *cli,
+                                   enum cb_op op,
+                                   struct selection_ids ids,
+                                   struct jobs_change how)
+{
+    uint64_t id, tried = 0, done = 0;
+    for (size_t i = 0; i < ids.n; i++) {
+        if (!ctl_text_read_number(ids.words[i], "a job's id", &id, &cli->error)) {
+            return CLI_USAGE;
+        }
+    }
+    struct ctl_queue *q = ctl_queue_open(cli, NULL);
+    if (q == NULL) {
+        return CLI_FAILED;
+    }
+    for (; tried < ids.n && (ids.limit == 0 || done < ids.limit); tried++) {
+        id = strtoull(ids.words[tried], NULL, 10);
+        enum jobs_result result = jobs_change_id(q, op, id, ids.state, how);
+        if (result == JOBS_UNKNOWN) {
+            return CLI_FAILED; /* without a reply no count would be true */
+        }
+        done += result == JOBS_DONE;
+        cli_print_error(cli);
+    }
+    selection_print_count(cli, op, done);
+    return done == tried ? CLI_DONE : CLI_FAILED;
 }

@@ -9,8 +9,8 @@
 #include "ctl/jobs/ctl_action.h"
 
 struct selection_options {
-    const char *state, *group, *grep; /* NULL: not given */
-    struct cb_option_list where;
+    const char *state, *group, *older_than, *newer_than; /* NULL: not given */
+    struct cb_option_list where, grep;
     bool failed, retrying;
 };
 
@@ -26,15 +26,20 @@ struct selection_options {
      .help = "only jobs of this group"}, \
     {CLI_OPTION(type, selection.where, "where", LIST, "PATH=VALUE"), \
      .help = "only jobs whose JSON body has exactly this value; can be repeated"}, \
-    {CLI_OPTION(type, selection.grep, "grep", STRING, "TEXT"), \
+    {CLI_OPTION(type, selection.grep, "grep", LIST, "TEXT"), \
      .help = "only jobs with TEXT in their body, or with --failed or --retrying in their " \
-             "error text"}
+             "error text; can be repeated"}, \
+    {CLI_OPTION(type, selection.older_than, "older-than", STRING, "TIME"), \
+     .help = "only jobs that were first put at least TIME ago"}, \
+    {CLI_OPTION(type, selection.newer_than, "newer-than", STRING, "TIME"), \
+     .help = "only jobs that were first put less than TIME ago"}
 /* clang-format on */
 
 /* Returns true if an option other than --state is given. Only the nodes can evaluate those. */
 static inline bool selection_is_narrow(const struct selection_options *o)
 {
-    return o->group != NULL || o->grep != NULL || o->where.len > 0 || o->failed || o->retrying;
+    return o->group != NULL || o->grep.len > 0 || o->where.len > 0 || o->failed || o->retrying ||
+           o->older_than != NULL || o->newer_than != NULL;
 }
 
 /* `tube` may be NULL. */
@@ -53,6 +58,19 @@ enum cli_exit selection_act(struct cli *cli,
                             const struct ctl_selection *s,
                             struct ctl_action a,
                             uint64_t rate);
+
+struct selection_ids {
+    const char *const *words;
+    size_t n;
+    uint32_t state; /* 0: any */
+    uint64_t limit; /* of changed jobs; 0: none */
+};
+
+/* Changes each job as it is now, and prints the result. */
+enum cli_exit selection_act_on_ids(struct cli *cli,
+                                   enum cb_op op,
+                                   struct selection_ids ids,
+                                   struct jobs_change how);
 /* Prints "kicked 3 jobs" or {"kicked":3}. */
 void selection_print_count(struct cli *cli, enum cb_op op, uint64_t n);
 

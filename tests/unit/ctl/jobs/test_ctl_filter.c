@@ -41,13 +41,17 @@ static void values_are_compared_exactly(void **state)
 static void all_parts_must_match(void **state)
 {
     (void)state;
-    struct ctl_filter f = {.grep = "x"};
+    struct ctl_filter f = {.grep = {"x"}};
     assert_null(ctl_filter_add_field(&f, "0=1"));
     assert_null(ctl_filter_add_field(&f, "1=2"));
     assert_true(ctl_filter_matches(&f, cb_span_str("[1,2,\"x\"]"), 0, CB_SPAN_NULL));
     assert_false(ctl_filter_matches(&f, cb_span_str("[0,2,\"x\"]"), 0, CB_SPAN_NULL));
     assert_false(ctl_filter_matches(&f, cb_span_str("[1,0,\"x\"]"), 0, CB_SPAN_NULL));
     assert_false(ctl_filter_matches(&f, cb_span_str("[1,2]"), 0, CB_SPAN_NULL));
+    f.grep[1] = "y";
+    assert_true(ctl_filter_matches(&f, cb_span_str("[1,2,\"x\"]"), 0, cb_span_str("y")));
+    assert_false(ctl_filter_matches(&f, cb_span_str("[1,2,\"x\"]"), 0, CB_SPAN_NULL));
+    assert_false(ctl_filter_matches(&f, cb_span_str("[1,2,\"y\"]"), 0, CB_SPAN_NULL));
 }
 
 static void mistakes_are_refused(void **state)

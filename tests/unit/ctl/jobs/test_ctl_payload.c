@@ -127,22 +127,22 @@ static void a_search_finds_what_is_shown(void **state)
     struct cb_buf job = laravel("O:1:'A':2:{s:5:'order';i:77;s:4:'user';i:5;}");
     struct cb_buf message = symfony();
     (void)state;
-    assert_true(ctl_filter_matches(&(struct ctl_filter){.grep = "order=77"}, cb_buf_span(&job), 0,
+    assert_true(ctl_filter_matches(&(struct ctl_filter){.grep = {"order=77"}}, cb_buf_span(&job), 0,
                                    CB_SPAN_NULL));
-    assert_false(ctl_filter_matches(&(struct ctl_filter){.grep = "user=77"}, cb_buf_span(&job), 0,
+    assert_false(ctl_filter_matches(&(struct ctl_filter){.grep = {"user=77"}}, cb_buf_span(&job), 0,
                                     CB_SPAN_NULL));
-    assert_true(ctl_filter_matches(&(struct ctl_filter){.grep = "E: no \"a\""},
+    assert_true(ctl_filter_matches(&(struct ctl_filter){.grep = {"E: no \"a\""}},
                                    cb_buf_span(&message), 0, CB_SPAN_NULL));
-    assert_false(ctl_filter_matches(&(struct ctl_filter){.grep = "order=7"}, cb_buf_span(&job), 0,
+    assert_false(ctl_filter_matches(&(struct ctl_filter){.grep = {"order=7"}}, cb_buf_span(&job), 0,
                                     CB_SPAN_NULL));
     assert_true(ctl_payload_has_argument(cb_buf_span(&job), cb_span_str("user=5")));
     assert_false(ctl_payload_has_argument(cb_buf_span(&job), cb_span_str("order=77 user=5")));
     struct cb_span escaped = cb_span_str("{\"to\":\"M\\u00fcller\",\"url\":\"a.org\\/7\"}");
-    assert_true(ctl_filter_matches(&(struct ctl_filter){.grep = "M\xc3\xbcller"}, escaped, 0,
+    assert_true(ctl_filter_matches(&(struct ctl_filter){.grep = {"M\xc3\xbcller"}}, escaped, 0,
                                    CB_SPAN_NULL));
     assert_true(
-        ctl_filter_matches(&(struct ctl_filter){.grep = "a.org/7"}, escaped, 0, CB_SPAN_NULL));
-    assert_false(ctl_filter_matches(&(struct ctl_filter){.grep = "M\xc3\xb6ller"}, escaped, 0,
+        ctl_filter_matches(&(struct ctl_filter){.grep = {"a.org/7"}}, escaped, 0, CB_SPAN_NULL));
+    assert_false(ctl_filter_matches(&(struct ctl_filter){.grep = {"M\xc3\xb6ller"}}, escaped, 0,
                                     CB_SPAN_NULL));
     cb_buf_fini(&job);
     cb_buf_fini(&message);

@@ -291,7 +291,7 @@ static void check_answers(void)
     if (below(3) == 0) {
         (void)snprintf(c.text, sizeof(c.text), "%s%" PRIu64, below(2) == 0 ? "kind" : "cause",
                        below(4));
-        c.filter.grep = c.text;
+        c.filter.grep[0] = c.text;
     }
     read_members(&c);
     uint64_t since_ms = list_all(&c);
