@@ -125,6 +125,10 @@ static inline bool cli_names_cluster(const struct cli *cli)
 
 /* Writes `out`. Exits if that fails, silently if the reader of a pipe has gone. */
 void cli_flush(struct cli *cli);
+/* On a terminal, shows this line on stderr twice a second, from half a second after the first call.
+ * End it before any other text goes there. */
+void cli_progress(const char *fmt, ...) CB_PRINTF(1, 2);
+void cli_progress_end(void);
 /* Prints and clears `error`, for a command that continues after a failure. */
 void cli_print_error(struct cli *cli);
 /* Appends `value` as one line of ASCII, which is safe for a terminal, and frees it. */

@@ -1,13 +1,51 @@
 /* Output, error messages and the confirmation prompt. */
 #include <errno.h>
+#include <stdarg.h>
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/sys/cb_clock.h"
 #include "ctl/cli/cli.h"
 #include "ctl/cli/ctl_text.h"
 
+#define PROGRESS_NS (500 * CB_NS_PER_MS)
+
+static uint64_t progress_due_ns; /* 0: none has begun */
+static bool is_progress_shown;
+
+static void erase_progress(void)
+{
+    fputs(is_progress_shown ? "\r\033[K" : "", stderr);
+    is_progress_shown = false;
+}
+
+void cli_progress(const char *fmt, ...)
+{
+    uint64_t now_ns = cb_clock_monotonic_ns(cb_clock_system());
+    if (now_ns < progress_due_ns) {
+        return;
+    }
+    if (progress_due_ns != 0 && isatty(STDERR_FILENO)) {
+        va_list args;
+        va_start(args, fmt);
+        erase_progress();
+        is_progress_shown = vfprintf(stderr, fmt, args) > 0;
+        va_end(args);
+    }
+    progress_due_ns = now_ns + PROGRESS_NS;
+}
+
+void cli_progress_end(void)
+{
+    erase_progress();
+    progress_due_ns = 0;
+}
+
 void cli_flush(struct cli *cli)
 {
+    if (is_progress_shown && isatty(STDOUT_FILENO)) {
+        erase_progress();
+    }
     struct cb_span text = cb_buf_span(&cli->out);
     if ((text.len > 0 && fwrite(text.ptr, 1, text.len, stdout) != text.len) ||
         fflush(stdout) != 0) {

@@ -182,8 +182,10 @@ bool ctl_action_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state,
     struct ctl_action a = {.op = CB_OP_JOB_KICK, .limit = *n};
     bool ok = ctl_action_list(&a, q, &(struct ctl_selection){.tube = tube, .state = state});
     while (ok && ctl_action_next(&a) != 0) {
+        cli_progress("%" PRIu64 " of %" PRIu64, a.done, a.count);
         ok = ctl_action_apply(&a, q, CTL_BATCH_MAX);
     }
+    cli_progress_end();
     if (!ok && a.done > 0) {
         cb_buf_printf(q->error, ". At least %" PRIu64 " were kicked", a.done);
     }

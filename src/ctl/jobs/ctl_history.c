@@ -1,10 +1,12 @@
 #include "ctl/jobs/ctl_history.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
+#include "ctl/cli/cli.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_record.h"
 #include "ctl/jobs/history_members.h"
@@ -504,12 +506,15 @@ bool ctl_history_list(struct ctl_history *h,
     bool is_filtered = filter->group != NULL || ctl_filter_needs_bodies(filter);
     narrow(listing, l.group);
     begin_answer(h);
+    uint64_t pages = 0;
     do {
+        cli_progress("%" PRIu64 " pages of the history read", pages++);
         query->limit = (uint32_t)cb_min(is_filtered ? UINT64_MAX : l.left, WIRE_RECORDS_MAX);
         ask(h, query, h->listed);
         query->from = visit_pages(&l);
     } while (find_coverage(h, h->listed) && l.left > 0 && query->from != 0 &&
              (listing->until_ns == 0 || now_ns() < listing->until_ns));
+    cli_progress_end();
     query->n_texts = 0;
     return ctl_history_check(h, error);
 }

@@ -1,5 +1,7 @@
 #include "ctl/jobs/ctl_queue.h"
 
+#include <inttypes.h>
+
 #include "common/base/cb_math.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_resolve.h"
@@ -288,6 +290,7 @@ static bool visit_page(struct ctl_queue *q,
             q->unsearched += ctl_history_may_lack_error(q->history, job);
         }
     }
+    q->searched += i;
     ok = ok && (i == page.n_jobs || cut_page(q, sent, i, &page));
     query->from = filter->below_id != 0 && page.next >= below_id ? 0 : page.next;
     wire_job_page_fini(&page);
@@ -306,12 +309,15 @@ bool ctl_queue_grep(struct ctl_queue *q,
                     ctl_job_fn visit,
                     void *data)
 {
+    uint64_t left = limit;
+    bool ok;
     do {
-        if (!visit_page(q, query, filter, &limit, visit, data)) {
-            return false;
-        }
-    } while (query->from != 0 && limit > 0 && ctl_queue_has_time(q));
-    return true;
+        cli_progress("%" PRIu64 " jobs read, %" PRIu64 " selected", q->searched, limit - left);
+        ok = visit_page(q, query, filter, &left, visit, data);
+    } while (ok && query->from != 0 && left > 0 && ctl_queue_has_time(q));
+    cli_progress_end();
+    q->searched = 0;
+    return ok;
 }
 
 static struct cb_span keep(uint8_t to[static CB_ADDRESS_MAX], struct cb_span address)

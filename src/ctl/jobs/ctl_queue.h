@@ -27,6 +27,7 @@ struct ctl_queue {
     bool is_lost;                 /* a put got no reply */
     struct pages *backup;         /* NULL: the leader answers */
     struct ctl_history *history;  /* NULL until it is needed */
+    uint64_t searched;            /* jobs that the current listing has read */
     uint64_t unsearched;    /* jobs that a search has passed over, whose error text may be lost */
     uint64_t cluster;       /* nodes of another cluster refuse requests that carry this id */
     uint64_t list_until_ns; /* a listing stops early at this monotonic time; 0: never */

@@ -3,6 +3,9 @@
 
 import itertools
 import json
+import os
+import pty
+import select
 import signal
 import threading
 import time
@@ -310,6 +313,24 @@ def the_dashboard_counts_in_steps(options):
             client.delete(late)
 
 
+def a_slow_search_shows_progress(options):
+    """A full pipe holds up the first of two pages."""
+    def read_screen():
+        shown.extend(os.read(screen, 4096) if select.select([screen], [], [], 0)[0] else b"")
+        return shown
+
+    shown = bytearray()
+    screen, terminal = pty.openpty()
+    with Cluster(options, "progress", nodes=1) as c, c.client() as client:
+        fill(client, ["mail"], 5000, b"x")
+        prefix = "sh", "-c", f'exec "$@" 2>{os.ttyname(terminal)}', "sh"
+        with c.tool.running("jobs", "mail", "--grep=x", "--limit=0", c.via_nodes, prefix=prefix) as search:
+            search.stdout.readline()
+            time.sleep(0.6)  # progress begins after half a second
+            equal(len(search.stdout.readlines()), 5000, "the listed jobs")
+        until("the progress's end", 30, lambda: read_screen().endswith(b"\r\x1b[K"))
+
+
 def two_kicks_leave_delayed_jobs(options):
     with Cluster(options, "kick", nodes=1, http=True) as c, c.client() as client:
         put_buried(client, 5)
@@ -351,5 +372,5 @@ if __name__ == "__main__":
                   an_older_leader_deletes_no_job_that_a_put_can_update,
                   the_dashboard_deletes_only_the_body_that_it_showed,
                   clears_of_keyed_jobs_run_together_and_stop_anywhere,
-                  a_resent_batch_is_counted, the_dashboard_counts_in_steps,
+                  a_resent_batch_is_counted, the_dashboard_counts_in_steps, a_slow_search_shows_progress,
                   two_kicks_leave_delayed_jobs, bury_never_reserves, beanstalkd_has_no_conditional_commands])
