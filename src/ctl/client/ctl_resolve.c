@@ -474,6 +474,9 @@ enum ctl_route ctl_resolve_route(const struct ctl_targets *t,
                                                                     : CTL_LEADER_CURRENT;
     }
     enum ctl_route route = ctl_route_choose(*facts);
+    if (route == CTL_ROUTE_WAIT && cb_buf_len(proxy->error) == 0) {
+        cb_buf_append_str(proxy->error, "the leader returns no status; see 'coolbeans status'");
+    }
     if (route != CTL_ROUTE_PROXY) {
         return route;
     }

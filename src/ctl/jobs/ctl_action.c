@@ -6,21 +6,31 @@
 #include "common/base/cb_sort.h"
 #include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_policies.h"
+#include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/jobs_route.h"
 
-/* A list has few tubes: the selected one, and those that hold its dead letters. */
 static uint32_t add_tube(struct ctl_action *a, struct cb_span name)
 {
-    size_t at = 0;
-    while (at < cb_buf_len(&a->tubes) &&
-           !cb_span_eq(cb_span_str((const char *)a->tubes.base + at), name)) {
-        at += strlen((const char *)a->tubes.base + at) + 1;
-    }
-    if (at == cb_buf_len(&a->tubes)) {
+    const char *key = (const char *)name.ptr;
+    if (json_object_getn(a->offsets, key, name.len) == NULL) {
+        json_object_setn_new(a->offsets, key, name.len, json_integer((json_int_t)a->tubes.end));
         cb_buf_append(&a->tubes, name.ptr, name.len);
         cb_buf_append(&a->tubes, "", 1);
     }
-    return (uint32_t)at;
+    return (uint32_t)json_integer_value(json_object_getn(a->offsets, key, name.len));
+}
+
+static void count_owner(struct ctl_action *a, struct cb_span name)
+{
+    json_int_t n =
+        json_integer_value(json_object_getn(a->owners, (const char *)name.ptr, name.len));
+    json_object_setn_new(a->owners, (const char *)name.ptr, name.len, json_integer(n + 1));
+}
+
+static enum cb_op op_for(const struct ctl_action *a, const struct wire_job_row *job)
+{
+    bool is_kick = a->spares_planned && a->op == CB_OP_REDRIVE && job->state == CB_STATE_DELAYED;
+    return is_kick ? CB_OP_JOB_KICK : a->op;
 }
 
 static void
@@ -29,11 +39,12 @@ add(struct ctl_action *a, const struct wire_job_row *job, const char *tube, bool
     /* A waiting worker gets the first job of a group that becomes ready, and also the next one when
      * the first is deleted. So a group is deleted from its end. */
     bool is_reversed = a->op == CB_OP_JOB_DELETE && job->place != 0;
-    struct seen_job e = jobs_seen(a->op, job);
+    struct seen_job e = jobs_seen(op_for(a, job), job);
     e.place = is_reversed ? UINT64_MAX - job->place : job->place;
     e.tube = add_tube(a, job->tube.len > 0 ? job->tube : cb_span_str(tube));
     e.state = keeps_state ? e.state : 0;
     cb_buf_append(&a->jobs, &e, sizeof(e));
+    count_owner(a, ctl_failure_owner(job, tube));
     a->count++;
     a->delayed += job->state == CB_STATE_DELAYED;
     a->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == CB_STATE_READY;
@@ -64,14 +75,17 @@ static void choose(void *data, const struct wire_job_row *job)
     /* A team sees a dead letter that has left its namespace in its origin, and cannot bury it. */
     bool has_left = l->is_in_namespace && job->origin.len > 0 && cb_span_eq(job->origin, job->tube);
     if ((a->origin != NULL && !cb_span_eq(job->origin, cb_span_str(a->origin))) ||
-        (has_left && a->op == CB_OP_JOB_BURY)) {
+        (has_left && a->op == CB_OP_JOB_BURY) ||
+        (a->spares_planned && job->state == CB_STATE_DELAYED &&
+         job->condition != CB_CONDITION_RETRYING)) {
         return;
     }
-    bool can_change = jobs_can_change(a->op, job);
+    bool can_change = jobs_can_change(op_for(a, job), job);
     if (can_change && s->filter.has_age && !has_left && may_hold_newer_put(l, job)) {
         a->with_key++;
     } else if (can_change) {
-        add(a, job, s->tube, s->state != 0 || s->condition != CB_CONDITION_NONE);
+        add(a, job, s->tube,
+            a->spares_planned || s->state != 0 || s->condition != CB_CONDITION_NONE);
     } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
         bool is_outside = l->is_in_namespace && job->cause != CB_CAUSE_EXCEPTION;
@@ -106,6 +120,8 @@ static size_t take_batch(struct ctl_action *a, size_t skip, uint64_t most)
 
 static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_selection *s)
 {
+    a->offsets = json_object();
+    a->owners = json_object();
     if (a->op == CB_OP_JOB_DELETE) {
         return s->state != CB_STATE_RESERVED ||
                CB_FAIL(q->error, "cannot clear reserved jobs; 'coolbeans delete ID --force' takes "
@@ -159,6 +175,9 @@ void ctl_action_fini(struct ctl_action *a)
 {
     cb_buf_fini(&a->jobs);
     cb_buf_fini(&a->tubes);
+    json_decref(a->offsets);
+    json_decref(a->owners);
+    a->offsets = a->owners = NULL;
 }
 
 bool ctl_action_apply(struct ctl_action *a, struct ctl_queue *q, uint64_t most)

@@ -15,7 +15,9 @@ struct ctl_action {
     enum cb_op op;            /* JOB_DELETE, JOB_BURY, JOB_KICK or REDRIVE */
     const char *origin;       /* only dead letters from this tube; NULL: any job */
     struct jobs_change batch; /* only its `to` */
-    uint64_t limit;           /* 0: none */
+    /* Leaves out delayed jobs that are not retrying. A redrive then kicks the retrying ones. */
+    bool spares_planned;
+    uint64_t limit; /* 0: none */
 
     uint64_t count, tried, done;              /* jobs that were listed, sent, and changed */
     uint64_t dead_letters, retrying, delayed; /* of the listed jobs */
@@ -25,6 +27,8 @@ struct ctl_action {
     uint64_t from;     /* where an unfinished listing continues; otherwise 0 */
     uint64_t below_id; /* all jobs have a lower id */
     struct cb_buf jobs, tubes;
+    json_t *offsets; /* of the names in `tubes` */
+    json_t *owners;  /* the number of jobs by tube; a dead letter counts for its origin */
 };
 
 /* Lists the jobs of the selection that the operation can change. Without a state or a condition, a

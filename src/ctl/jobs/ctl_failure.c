@@ -30,6 +30,13 @@ uint32_t ctl_failure_body_bytes(const struct wire_tube_row *tube)
     return has_failures ? CTL_BODY_FAILURE_BYTES : CTL_BODY_TYPE_BYTES;
 }
 
+struct cb_span ctl_failure_owner(const struct wire_job_row *job, const char *listed_tube)
+{
+    return job->origin.len > 0 && job->condition == CB_CONDITION_FAILED ? job->origin
+           : job->tube.len > 0                                          ? job->tube
+                                                                        : cb_span_str(listed_tube);
+}
+
 struct ctl_failure ctl_failure_of(const struct wire_job_row *job)
 {
     uint32_t cause = cb_cause_name(job->cause) != NULL ? job->cause : job->failure;

@@ -17,6 +17,8 @@ struct ctl_failure {
 
 /* Returns how much of each body a list of the tube needs to name its jobs. `tube` may be NULL. */
 uint32_t ctl_failure_body_bytes(const struct wire_tube_row *tube);
+/* Returns the origin of a failed dead letter, and otherwise the tube of the job or of its list. */
+struct cb_span ctl_failure_owner(const struct wire_job_row *job, const char *listed_tube);
 /* The row should have CTL_BODY_FAILURE_BYTES of the body. */
 struct ctl_failure ctl_failure_of(const struct wire_job_row *job);
 /* Returns the worker's last error text, or else the one in the body, for which it uses `space`. */

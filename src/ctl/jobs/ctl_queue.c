@@ -106,7 +106,8 @@ call(struct ctl_queue *q, const char *path, struct cb_buf *request, struct cb_sp
 bool ctl_queue_tubes(struct ctl_queue *q, const char *only, struct ctl_tubes *out)
 {
     ctl_tubes_fini(out);
-    struct wire_tube_query query = {.cluster = q->cluster, .with_recent = true};
+    struct wire_tube_query query = {
+        .cluster = q->cluster, .with_recent = true, .with_origins = q->lists_origins};
     (void)snprintf(query.tube, sizeof(query.tube), "%s", only != NULL ? only : "");
     do {
         struct cb_buf request = CB_BUF_NULL;

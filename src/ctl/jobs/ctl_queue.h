@@ -23,6 +23,7 @@ struct ctl_queue {
     struct ctl_leader *leader;
     struct ctl_route_facts route; /* of the current action */
     struct wire_job_page job;     /* that the nodes sent last */
+    bool lists_origins;           /* tubes of which only dead letters are left */
     bool is_missing;              /* the last job that was read does not exist */
     bool is_lost;                 /* a put got no reply */
     struct pages *backup;         /* NULL: the leader answers */

@@ -19,12 +19,13 @@ static int by_name(const void *a, const void *b)
 
 static uint64_t key_of(const struct wire_tube_row *t, enum ctl_tube_order order)
 {
-    return order == CTL_BY_AGE        ? t->oldest_ready_ms
-           : order == CTL_BY_BURIED   ? t->buried
-           : order == CTL_BY_FAILED   ? ctl_tube_failed(t)
-           : order == CTL_BY_RETRYING ? t->retrying
-           : order == CTL_BY_RUNS     ? ctl_tube_per_hour(t, t->activity.runs)
-                                      : ctl_tube_jobs(t);
+    return order == CTL_BY_AGE               ? t->oldest_ready_ms
+           : order == CTL_BY_BURIED          ? t->buried
+           : order == CTL_BY_FAILED          ? ctl_tube_failed(t)
+           : order == CTL_BY_FAILED_ANYWHERE ? ctl_tube_failed(t) + t->failed_elsewhere
+           : order == CTL_BY_RETRYING        ? t->retrying
+           : order == CTL_BY_RUNS            ? ctl_tube_per_hour(t, t->activity.runs)
+                                             : ctl_tube_jobs(t);
 }
 
 static int by_key(const void *a, const void *b, void *order)

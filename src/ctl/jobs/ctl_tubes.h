@@ -17,7 +17,8 @@ enum ctl_tube_order {
     CTL_BY_BURIED,
     CTL_BY_FAILED,
     CTL_BY_RETRYING,
-    CTL_BY_RUNS
+    CTL_BY_RUNS,
+    CTL_BY_FAILED_ANYWHERE /* it has no name */
 };
 extern const char *const ctl_tube_orders[]; /* their names, then NULL */
 

@@ -202,6 +202,7 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
         struct recent_tubes recent = {&page, cb_span_str(q->tube), ns};
         jsm_list_recent_tubes(r->machine, r->elapsed_ns, add_recent_tube, &recent);
     }
+    struct origins origins = {&page, r->machine, ns, page.n_tubes, 0};
     if (q->tube[0] != '\0') {
         struct jsm_tube_view t;
         if (jsm_read_tube(r->machine, cb_span_str(q->tube), &t)) {
@@ -209,11 +210,12 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
             page.n_largest_groups = top_groups(r, t.place, JSM_GROUPS_LARGEST, page.largest_groups);
             page.n_blocked_groups =
                 top_groups(r, t.place, JSM_GROUPS_BLOCKED_LONGEST, page.blocked_groups);
+        } else if (q->with_origins) {
+            (void)add_origin(&origins, cb_span_str(q->tube));
         }
     } else {
         if (q->with_origins && q->from == 0) {
-            jsm_list_origins(r->machine, add_origin,
-                             &(struct origins){&page, r->machine, ns, page.n_tubes, 0});
+            jsm_list_origins(r->machine, add_origin, &origins);
         }
         /* When a tube ends, the last one takes its place. Going backwards, none is missed. */
         uint32_t count = jsm_read_tube_count(r->machine);

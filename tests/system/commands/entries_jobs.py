@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import json
 import signal
 import urllib.request
 
@@ -151,21 +152,32 @@ class Clear(WithJobs):
 
 
 class Dashboard(Kick):
-    """Starts the server, clicks the button that kicks all buried jobs, and stops the server."""
+    """Starts the server, kicks all buried jobs, and stops the server."""
 
     command = "dashboard"
 
     def arguments(self, nth):
         return [self.c.via_proxy]
 
+    def action(self, _url):
+        return f"kick-buried?tube={self.name}"
+
     def drive(self, process):
         url, code = process.stdout.readline().strip(), 1
         with contextlib.suppress(OSError, ValueError, http.client.HTTPException):
-            with DIRECT.open(urllib.request.Request(f"{url}kick-buried?tube={self.name}", b""), timeout=60):
+            with DIRECT.open(urllib.request.Request(url + self.action(url), b""), timeout=60):
                 code = 0
         process.terminate()
         result = super().drive(process)
         return result if result.code == KILLED else Result(code, result.output)
+
+
+class DashboardRetry(Dashboard):
+    """Bury and Delete have the same code."""
+
+    def action(self, url):
+        with DIRECT.open(f"{url}retry-count?tube={self.name}", timeout=60) as counted:
+            return f"retry?list={json.load(counted)['list']}"
 
 
 class Bench(Entry):
@@ -183,4 +195,5 @@ class Bench(Entry):
         check(left == 0 or any(result.code == KILLED for result in results), f"{left} jobs are left in {tubes}")
 
 
-ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, Clear, Dashboard, Bench]
+ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, Clear, Dashboard,
+           DashboardRetry, Bench]

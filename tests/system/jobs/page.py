@@ -94,8 +94,8 @@ def steering(page, client):
     page.find("#job-retry").click()
     agree(page, "job 1?", "Job 1")
     equal(client.stats_job(1)["state"], "ready", "the retried job")
-    page.find("#kick-buried").click()
-    agree(page, "buried job", "Kicked 1 job")
+    page.find("#redrive").click()
+    agree(page, "Retry 1 job", "Retried 1 job")
     page.find("#job-rows button").click()
     page.find("#job-delete").click()
     agree(page, "Delete job 1?", "Deleted job 1")
@@ -176,14 +176,14 @@ def repairing(page, worker, url):
     search(page, MARKUP + "?", [])
     search(page, MARKUP, jobs[:2])
     page.find("#redrive").click()
-    page.sees("#question", f"Redrive 2 jobs of failed with “{MARKUP}”?")
+    page.sees("#question", f"Retry 2 jobs of mail with “{MARKUP}”")
     equal(page.value("document.querySelectorAll('body script, img').length"), 0, "markup")
     page.press(Keys.ENTER)  # which cancels
     page.find("#redrive").click()
-    page.sees("#question", "Redrive 2 jobs")
+    page.sees("#question", "Retry 2 jobs")
     DIRECT.open(url + "redrive-count?tube=failed").close()  # another page counts all five
     equal(tubes(), ["failed"] * 5, "tubes before the redrive")
-    agree(page, "Redrive 2 jobs", "Redrove 2 jobs")
+    agree(page, "Retry 2 jobs", "Retried 2 jobs")
     page.sees("#jobs-note", "No job here contains")
     equal(tubes(), ["mail"] * 2 + ["failed"] * 3, "tubes after the redrive")
     equal(worker.stats_job(jobs[0])["reserves"], 0, "reserves")
@@ -196,7 +196,7 @@ def repairing(page, worker, url):
 
     search(page, "junk", [jobs[3]])
     page.find("#clear").click()
-    agree(page, "Delete 1 job of failed with “junk”, including 1 dead letter?", "Deleted 1 job")
+    agree(page, "Delete 1 job of mail with “junk”, including 1 dead letter?", "Deleted 1 job")
     equal((worker.stats_tube("failed")["current-jobs-ready"], worker.peek(jobs[4])[1]), (1, b"stays"), "what is left")
     equal(page.get_log("browser"), [], "the browser's console")
 

@@ -115,7 +115,7 @@ def redriving_a_kind(page, ids, tool):
     page.find("#kinds-by").send_keys(Keys.UP)
     page.sees("#kind-rows tr:first-child", MARKUP)
     page.find("#kind-rows button").click()
-    agree(page, "Redrive 2 jobs", "Redrove 2 jobs")
+    agree(page, "Retry 2 failed jobs", "Retried 2 jobs")
     equal([job["id"] for job in tool.json("jobs", "--failed")["jobs"]], [ids["order-4"]], "the other error's job")
     tool("put", "emails", feed=b'{"group":"other"}')
     page.value("location.hash = 'emails'")

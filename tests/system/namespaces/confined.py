@@ -91,7 +91,7 @@ VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE
 TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
           "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job",
-          "unfinished"}
+          "unfinished", "retry-count", "retry", "bury-count", "bury", "take"}
 OUTSIDE = f"{SECRET}-letters"  # the operator's dead-letter tube
 TAILS_MAX = 32  # JOBS_READERS_MAX
 
@@ -304,6 +304,10 @@ def dead_letters_in_one_outside_tube(options, keep="none"):
                 for words in f"delete {foreign[0]}", f"clear {OUTSIDE} --failed --yes", f"redrive {OUTSIDE} --failed":
                     tool(*words.split(), code=1)
                 dashboard.call(url, "POST", "redrive-job", status=502, id=foreign[0])
+                counted = dashboard.call(url, "GET", "retry-count", condition="failed")
+                equal((counted["owners"], counted["tubes"]), ({"mail": len(own)}, ["mail"]), "the tubes of a prompt")
+                overview = dashboard.call(url, "GET", "overview", tube="mail")
+                equal((overview["chosen"]["failed_elsewhere"], overview["total"]["failed"]), (len(own),) * 2, "counts")
                 equal(places(own + foreign), before, "the jobs after commands that must not reach them")
 
                 tool("delete", own[5])

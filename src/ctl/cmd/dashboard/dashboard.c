@@ -110,6 +110,7 @@ static enum cli_exit run(struct cli *cli)
     if (ctl_installed_is_viewer() && d->config->admins != NULL) {
         return cli_usage(cli, "--admins needs an operator's certificate, not a viewer's");
     }
+    d->overview.queue->lists_origins = true;
     dashboard_guard_init(&d->guard);
     (void)umask(0117); /* a unix socket is for the owner and the group only */
     struct http *http = http_serve(loop, d->config->address, on_request, d, &cli->error);

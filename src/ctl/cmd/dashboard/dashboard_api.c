@@ -122,6 +122,18 @@ static json_t *post_job(struct ctl_queue *q, const struct dashboard_args *a)
     return ok ? json_object() : NULL;
 }
 
+/* Buries a job, but only during the reservation that the page showed. */
+static json_t *post_take(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    struct ctl_job job;
+    const struct jobs_change c = {.source = JOBS_OPENED, .force = true};
+    bool ok =
+        read_unchanged(q, a, &job) && (a->state == CB_STATE_RESERVED ||
+                                       CB_FAIL(q->error, "job %" PRIu64 " is not reserved", a->id));
+    job.row.reserves = a->reserves;
+    return ok && jobs_change_one(q, CB_OP_JOB_BURY, &job, c) == JOBS_DONE ? json_object() : NULL;
+}
+
 static json_t *post_kick_buried(struct ctl_queue *q, const struct dashboard_args *a)
 {
     uint64_t n = UINT32_MAX;
@@ -143,27 +155,33 @@ static const struct route {
     json_t *(*answer)(struct ctl_queue *q, const struct dashboard_args *a); /* NULL: see q->error */
     bool needs_tube;
     enum cb_op op;
+    bool spares_planned;
 } routes[] = {
-    {"GET", "overview", get_overview, false, 0},
-    {"GET", "jobs", dashboard_get_jobs, true, 0},
-    {"GET", "unfinished", dashboard_get_unfinished, true, 0},
-    {"GET", "job", dashboard_get_job, false, 0},
-    {"GET", "failures", dashboard_get_failures, true, 0},
-    {"GET", "finished", dashboard_get_finished, true, 0},
-    {"GET", "policy", get_policy, true, 0},
-    {"GET", "groups", get_groups, true, 0},
-    {"GET", "schedules", get_schedules, false, 0},
-    {"GET", "workers", get_workers, true, 0},
-    {"GET", "namespaces", get_namespaces, false, 0},
-    {"GET", "count", dashboard_get_count, true, CB_OP_JOB_DELETE},
-    {"GET", "redrive-count", dashboard_get_count, true, CB_OP_REDRIVE},
-    {"POST", "delete", post_job, false, CB_OP_JOB_DELETE},
-    {"POST", "kick", post_job, false, CB_OP_JOB_KICK},
-    {"POST", "kick-buried", post_kick_buried, true, 0},
-    {"POST", "pause", post_pause, true, 0},
-    {"POST", "clear", dashboard_post_batch, false, CB_OP_JOB_DELETE},
-    {"POST", "redrive", dashboard_post_batch, false, CB_OP_REDRIVE},
-    {"POST", "redrive-job", post_job, false, CB_OP_REDRIVE},
+    {"GET", "overview", get_overview, .needs_tube = false},
+    {"GET", "jobs", dashboard_get_jobs, .needs_tube = true},
+    {"GET", "unfinished", dashboard_get_unfinished, .needs_tube = true},
+    {"GET", "job", dashboard_get_job, .needs_tube = false},
+    {"GET", "failures", dashboard_get_failures, .needs_tube = true},
+    {"GET", "finished", dashboard_get_finished, .needs_tube = true},
+    {"GET", "policy", get_policy, .needs_tube = true},
+    {"GET", "groups", get_groups, .needs_tube = true},
+    {"GET", "schedules", get_schedules, .needs_tube = false},
+    {"GET", "workers", get_workers, .needs_tube = true},
+    {"GET", "namespaces", get_namespaces, .needs_tube = false},
+    {"GET", "count", dashboard_get_count, .needs_tube = true, .op = CB_OP_JOB_DELETE},
+    {"GET", "redrive-count", dashboard_get_count, .needs_tube = true, .op = CB_OP_REDRIVE},
+    {"GET", "retry-count", dashboard_get_count, true, CB_OP_REDRIVE, .spares_planned = true},
+    {"GET", "bury-count", dashboard_get_count, true, CB_OP_JOB_BURY, .spares_planned = true},
+    {"POST", "retry", dashboard_post_batch, .op = CB_OP_REDRIVE},
+    {"POST", "bury", dashboard_post_batch, .op = CB_OP_JOB_BURY},
+    {"POST", "take", post_take, .needs_tube = false},
+    {"POST", "delete", post_job, .op = CB_OP_JOB_DELETE},
+    {"POST", "kick", post_job, .op = CB_OP_JOB_KICK},
+    {"POST", "kick-buried", post_kick_buried, .needs_tube = true},
+    {"POST", "pause", post_pause, .needs_tube = true},
+    {"POST", "clear", dashboard_post_batch, .op = CB_OP_JOB_DELETE},
+    {"POST", "redrive", dashboard_post_batch, .op = CB_OP_REDRIVE},
+    {"POST", "redrive-job", post_job, .op = CB_OP_REDRIVE},
 };
 
 static const struct route *find_route(const struct dashboard_call *call)
@@ -207,6 +225,7 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
            ctl_text_read_number(arg(r, "from", "0"), "a number", &a->from, error) &&
            ctl_text_read_number(arg(r, "below_id", "0"), "a job's id", &a->below_id, error) &&
            ctl_text_read_number(arg(r, "kicks", "0"), "a number", &a->kicks, error) &&
+           ctl_text_read_number(arg(r, "reserves", "0"), "a number", &a->reserves, error) &&
            ctl_text_read_number(arg(r, "fingerprint", "0"), "a number", &a->fingerprint, error) &&
            ctl_text_read_number(arg(r, "kind", "0"), "a number", &a->kind, error) &&
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
@@ -217,7 +236,8 @@ static bool spans_tubes(const struct route *route, const struct dashboard_args *
     return a->tube[0] == '\0' &&
            (route->answer == get_workers || route->answer == dashboard_get_failures ||
             route->answer == dashboard_get_finished || route->answer == dashboard_get_unfinished ||
-            (route->answer == dashboard_get_jobs && a->condition != CB_CONDITION_NONE));
+            ((route->answer == dashboard_get_jobs || route->spares_planned) &&
+             a->condition != CB_CONDITION_NONE));
 }
 
 static bool is_action(const struct route *route)
@@ -296,6 +316,7 @@ static unsigned answer_call(struct dashboard_args *a, struct cb_buf *body)
         return 400;
     }
     a->op = route->op;
+    a->spares_planned = route->spares_planned;
     bool is_logged = a->overview->is_shared && is_action(route);
     json_t *answer = is_logged ? run_logged(q, route, a) : run_route(q, route, a);
     if (answer == NULL) {

@@ -23,12 +23,13 @@ struct dashboard_call {
 struct dashboard_args {
     const struct dashboard_call *call;
     struct dashboard_overview *overview;
-    enum cb_op op; /* that the route counts or applies */
+    enum cb_op op;       /* that the route counts or applies */
+    bool spares_planned; /* as in struct ctl_action */
     bool wants_history, allows_partial;
     const char *tube, *filter;
     const char *grep, *group, *schedule;
     uint32_t state, condition, order, sort, seconds;
-    uint64_t id, from, list, below_id, kicks, fingerprint;
+    uint64_t id, from, list, below_id, kicks, reserves, fingerprint;
     uint64_t kind; /* of failed jobs, as dashboard_get_failures gives it; 0: any */
 };
 

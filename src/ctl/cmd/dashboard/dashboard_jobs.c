@@ -89,7 +89,7 @@ read_failure(struct failure *f, const struct dashboard_args *a, const struct wir
 {
     f->type = ctl_body_type(job->body);
     f->line = ctl_record_error_line(ctl_failure_error(job, &f->stamped));
-    struct cb_span tube = job->tube.len > 0 ? job->tube : cb_span_str(a->tube);
+    struct cb_span tube = ctl_failure_owner(job, a->tube);
     uint64_t of_type = hash_next(hash_next(0, tube), cb_span_str(f->type.name));
     uint64_t by_error =
         f->line.len > 0 ? hash_error(of_type, f->line) : cb_hash_u64(of_type + job->cause);
@@ -97,12 +97,17 @@ read_failure(struct failure *f, const struct dashboard_args *a, const struct wir
     f->by_group = hash_next(hash_next(1, tube), job->group) >> 12 | 1;
 }
 
+static uint32_t condition_of_kinds(const struct dashboard_args *a)
+{
+    return a->condition == CB_CONDITION_RETRYING ? a->condition : CB_CONDITION_FAILED;
+}
+
 static bool has_kind(const void *data, const struct wire_job_row *job)
 {
     const struct dashboard_args *a = data;
     struct failure f;
     read_failure(&f, a, job);
-    return job->condition == CB_CONDITION_FAILED &&
+    return job->condition == condition_of_kinds(a) &&
            (f.by_error == a->kind || f.by_group == a->kind);
 }
 
@@ -153,11 +158,12 @@ static void add_failure(void *data, const struct wire_job_row *job)
         cb_span(f.line.ptr, cb_min(f.line.len, PREVIEW_BYTES)), f.line.len);
     json_array_append_new(
         l->jobs,
-        json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b,s:b}", "by_error", (json_int_t)f.by_error,
+        json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b,s:b,s:o}", "by_error", (json_int_t)f.by_error,
                   "by_group", (json_int_t)f.by_group, "tube", ctl_json_any_text(job->tube), "type",
                   f.type.name, "error", ctl_json_any_text(line), "cause", ctl_failure_of(job).cause,
                   "group", ctl_json_any_text(job->group), "can_redrive",
-                  jobs_can_change(CB_OP_REDRIVE, job), "may_lack_error", may_lack_error));
+                  jobs_can_change(CB_OP_REDRIVE, job), "may_lack_error", may_lack_error, "owner",
+                  ctl_json_any_text(ctl_failure_owner(job, l->args->tube))));
 }
 
 static json_t *list_jobs(struct ctl_queue *q,
@@ -192,7 +198,7 @@ json_t *dashboard_get_failures(struct ctl_queue *q, const struct dashboard_args 
 {
     struct dashboard_args failed = *a;
     failed.order = WIRE_ORDER_NEWEST;
-    failed.condition = CB_CONDITION_FAILED;
+    failed.condition = condition_of_kinds(a);
     return list_jobs(q, &failed, CTL_BODY_FAILURE_BYTES, FAILURES_MAX, add_failure);
 }
 

@@ -16,8 +16,8 @@ json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args 
 json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a);
 /* Returns a number above 0 that changes when a put changes the job. It needs the whole body. */
 uint64_t dashboard_job_fingerprint(const struct wire_job_row *job);
-/* Lists failed jobs briefly, for the page to count. Each has two kinds: the jobs of one kind are in
- * the same tube, and have the same type and a similar error, or the same group. */
+/* Lists failed or retrying jobs briefly, for the page to count. Each has two kinds: the jobs of one
+ * kind belong to the same tube, and have the same type and a similar error, or the same group. */
 json_t *dashboard_get_failures(struct ctl_queue *q, const struct dashboard_args *a);
 
 /* Returns a filter for the jobs that a request's list shows. It borrows `a`. */

@@ -60,6 +60,7 @@ static json_t *total_json(const struct ctl_tubes *tubes)
         oldest_ms = cb_max(oldest_ms, t->ready > t->dead_letters ? t->oldest_ready_ms : 0);
     }
     json_t *total = tube_json(&sums);
+    ctl_json_set_number(total, "failed", ctl_tube_failed(&sums) + sums.failed_outside);
     ctl_json_set_number(total, "oldest_due_ms", oldest_ms);
     ctl_json_set_number(total, "runs_per_hour", sums.activity.runs);
     ctl_json_set_number(total, "failures_per_hour", sums.activity.failures);
@@ -161,7 +162,7 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
     ctl_json_set(answer, "tracks_failures", json_boolean(o->tubes.tracks_failures));
     ctl_json_set_number(answer, "read_ms", o->read_ns / CB_NS_PER_MS);
     ctl_tubes_filter(&shown, query->filter);
-    ctl_tubes_sort(&shown, query->order);
+    ctl_tubes_sort(&shown, query->order == CTL_BY_FAILED ? CTL_BY_FAILED_ANYWHERE : query->order);
     ctl_json_set_number(answer, "matches", shown.n);
     shown.n = cb_min(shown.n, TUBES_SHOWN);
     for (size_t i = 0; i < shown.n; i++) {

@@ -1,4 +1,4 @@
-/* Clears and redrives jobs in two steps. A page has them counted and gets a number for that list.
+/* Changes selected jobs in two steps. A page has them counted and gets a number for that list.
  * With `partial`, it repeats that request with the number while the reply has `has_more`.
  * Once its user has confirmed the count, it requests one batch of the list after another.
  *

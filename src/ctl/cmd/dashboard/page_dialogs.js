@@ -1,8 +1,7 @@
-// Confirms actions, and reports their progress and outcome.
+// Confirms actions, and reports their outcome.
 
 import { $, setText } from "./page_draw.js";
-import { api, refresh, view } from "./page_state.js";
-import { OUTSIDE_ADVICE, SYMFONY_ADVICE, count, number } from "./page_text.js";
+import { refresh, view } from "./page_state.js";
 
 const TOAST_MS = 8000;
 
@@ -36,43 +35,4 @@ export async function agrees(verb, what, effect) {
   $("yes").classList.toggle("danger", verb === "Delete");
   $("pause-time").hidden = verb !== "Pause";
   return (await showDialog($("question"))) === "yes";
-}
-
-// The server counts for a short time in each request, so that it can serve other pages meanwhile.
-export async function countJobs(name, which) {
-  let counted = { list: 0 };
-  do {
-    counted = await api("GET", name, { ...which, list: counted.list, partial: 1 });
-  } while (counted.has_more);
-  return counted;
-}
-
-// Works through the jobs that the server has counted, until the person stops it. Returns the outcome.
-export async function runBatches(name, { list, count: total }, title, verb) {
-  let batch = { done: 0 };
-  let failure = "";
-  setText($("working-title"), title);
-  $("working").showModal();
-  try {
-    do {
-      $("progress").value = batch.done / total;
-      batch = await api("POST", name, { list });
-    } while (batch.has_more && $("working").open);
-  } catch (error) {
-    failure = ` ${error.message}`;
-  }
-  $("working").close();
-  return `${verb} ${batch.done < total ? `${number(batch.done)} of ` : ""}${count(total, "job")}.${failure}`;
-}
-
-// Counts the jobs that `which` selects, and redrives them if the user agrees. Returns the outcome.
-export async function redriveJobs(which, description, example = "") {
-  const counted = await countJobs("redrive-count", which);
-  const what = `${count(counted.count, "job")} ${description}`;
-  const effect = `${example && `${example}\n\n`}Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.`;
-  const skipped = [counted.of_symfony && SYMFONY_ADVICE, counted.from_outside && OUTSIDE_ADVICE].filter(Boolean);
-  if (!counted.count) return skipped.join(" ") || "There is no such buried or dead-lettered job.";
-  if (await agrees("Redrive", what, [effect, ...skipped].join(" "))) {
-    return runBatches("redrive", counted, `Redriving ${what}`, "Redrove");
-  }
 }

@@ -9,7 +9,7 @@ import { CAUSES, OUTSIDE_ADVICE, SYMFONY_ADVICE, count, endOf, indentJson, numbe
 const REFRESH_MS = 2000;
 
 // An action applies only while these are as the user saw them. A redrive counts as a kick.
-const versionOf = ({ id, tube, state, kicks, fingerprint }) => ({ id, tube, state, kicks, fingerprint });
+const versionOf = ({ id, tube, state, kicks, fingerprint, reserves }) => ({ id, tube, state, kicks, fingerprint, ...(state === "reserved" && { reserves }) });
 
 function factsOfWaiting(job) {
   const failure = job.failure ?? { attempts: job.attempts, cause: job.last_failure, origin: job.origin };
@@ -106,6 +106,8 @@ function drawJob(job) {
   setText($("job-note"), notes.filter(Boolean).join(" "));
   $("job-retry").disabled = !job.can_redrive && job.state !== "delayed";
   setText($("job-retry"), job.state === "delayed" && !job.failure ? "Run now" : "Retry");
+  Object.assign($("job-take"), { hidden: job.state !== "reserved", disabled: false });
+  $("job-retry").hidden = job.state === "reserved";
   $("job-delete").disabled = !exists || job.state === "reserved";
 }
 
@@ -156,6 +158,10 @@ export async function openJob(id, onFailure) {
   if (choice === "retry" && (await agrees(job.can_redrive ? "Retry" : "Run", `job ${id}`, effect))) {
     await api("POST", job.can_redrive ? "redrive-job" : "kick", seen);
     return `Job ${id} is ready.`;
+  }
+  if (choice === "take" && (await agrees("Take", `job ${id} from its worker`, `It is buried in ${job.tube}. The worker may still be running it.`))) {
+    await api("POST", "take", seen);
+    return `Buried job ${id}.`;
   }
   if (choice === "delete" && (await agrees("Delete", `job ${id}`, `It is ${job.state} in ${job.tube}. This cannot be undone.`))) {
     await api("POST", "delete", seen);

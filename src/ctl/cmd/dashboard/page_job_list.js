@@ -1,5 +1,6 @@
-// A list of jobs with a search and pages.
+// A list of jobs with a search, pages and a bar of actions.
 
+import { ACTIONS, actOn } from "./page_actions.js";
 import { action } from "./page_dialogs.js";
 import { $, drawRows, setText } from "./page_draw.js";
 import { openJob } from "./page_job.js";
@@ -34,10 +35,12 @@ export function drawJobs(parent, template, jobs, drawRow) {
 export class JobList {
   #pages = [0]; // where each page begins, up to the one that is shown
   #next = 0; // where the page after that begins; 0: there is none
+  note = ""; // for the prompts
 
   // The ids of the list's elements begin with `prefix`. A list that `isStill` loads only once, as a search does.
-  constructor(prefix, drawRow, { request = "jobs", noun = "job here", isStill = false, onSearch = () => {} } = {}) {
-    Object.assign(this, { prefix, drawRow, request, noun, isStill });
+  // `narrow` returns what the view adds to the selection in the address.
+  constructor(prefix, drawRow, { request = "jobs", noun = "job here", isStill = false, onSearch = () => {}, narrow = () => ({}) } = {}) {
+    Object.assign(this, { prefix, drawRow, request, noun, isStill, narrow });
     const grep = this.#part("grep");
     const search = () => {
       view.grep = grep.value;
@@ -52,6 +55,22 @@ export class JobList {
     grep.oninput = () => !grep.value && view.grep && search();
     this.#part("next").onclick = () => this.#next && this.turnTo([...this.#pages, this.#next]);
     this.#part("previous").onclick = () => this.#pages.length > 1 && this.turnTo(this.#pages.slice(0, -1));
+    for (const button of this.#buttons()) {
+      button.onclick = action(async () => {
+        const outcome = await actOn(button.value, this.#selection(), this.note);
+        if (outcome) this.turnTo([0]);
+        return outcome;
+      });
+    }
+  }
+
+  #buttons() {
+    return this.#part("actions")?.children ?? [];
+  }
+
+  // The list and its buttons have no other source for their jobs.
+  #selection() {
+    return { ...selectors(), kind: view.kind || 0, ...this.narrow(), tube: view.tube };
   }
 
   #part(name) {
@@ -75,8 +94,8 @@ export class JobList {
     this.draw(null, "Loading…");
   }
 
-  load(selection) {
-    const query = { ...selectors(), kind: view.kind || 0, ...selection, tube: view.tube, from: this.#pages.at(-1) };
+  load(order = "oldest") {
+    const query = { ...this.#selection(), order, from: this.#pages.at(-1) };
     if (!this.isStill && !view.grep && !view.kind && !view.schedule) return api("GET", this.request, query);
     const isWanted = () => view.found === found;
     const found = (view.found ??= findJobs(this.request, query, JOBS_SHOWN, isWanted).catch((error) => {
@@ -92,6 +111,9 @@ export class JobList {
     const none = page && view.grep ? `No ${this.noun} contains “${view.grep}”.` : whenEmpty;
     const some = view.grep && !this.isStill ? "Search results do not refresh. Press Enter to search again." : "";
     setText(this.#part("jobs-note"), jobs.length ? some : none);
+    for (const button of this.#buttons()) {
+      Object.assign(button, { hidden: !ACTIONS[button.value].appliesTo(this.#selection()), disabled: !page });
+    }
     this.#next = next;
     this.#part("next").disabled = !next;
     this.#part("previous").disabled = this.#pages.length === 1;

@@ -26,7 +26,7 @@ const list = new JobList("failure-", (row, job) => {
     summary: [origin ? `${origin} → ${job.tube}` : job.tube, count(attempts, "attempt"), last, next && `next run ${next}`].filter(Boolean).join(" · "),
   });
   row.querySelector(".name a").href = linkTo(job.tube, { grep: view.grep });
-});
+}, { narrow: () => ({ condition: view.name }) });
 
 export default {
   id: "failures",
@@ -36,6 +36,6 @@ export default {
     $("failures").className = view.name;
     list.restart();
   },
-  load: (overview) => (overview.tracks_failures ? list.load({ condition: view.name, order: "newest" }) : null),
+  load: (overview) => (overview.tracks_failures ? list.load("newest") : null),
   draw: (_overview, page) => list.draw(page, page ? WHEN_EMPTY[view.name] : ""),
 };

@@ -103,7 +103,7 @@ export default {
     restart();
   },
   // The cluster may be healthy although its history cannot be read.
-  load: () => list.load({}).catch((error) => error),
+  load: () => list.load().catch((error) => error),
   draw({ namespace }, page) {
     if (search.changes !== view.changes) searchUnfinished();
     const hasFailed = page instanceof Error;

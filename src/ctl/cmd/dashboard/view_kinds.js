@@ -1,6 +1,7 @@
-// Counts the failed jobs by their type and error, or by their group, and redrives those of one kind.
+// Counts the failed or the retrying jobs by their type and error, or by their group, and retries those of one kind.
 
-import { action, redriveJobs } from "./page_dialogs.js";
+import { actOn } from "./page_actions.js";
+import { action } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { findJobs } from "./page_job_list.js";
 import { linkTo, onControl } from "./page_links.js";
@@ -13,7 +14,7 @@ const KINDS_MAX = 200; // after "Show more"
 const REST_MIN_MS = 3000;
 const REST_FACTOR = 20; // counting reads every body, so it rests this many times as long as it took
 
-let countedTube = null;
+let selection = {}; // that is counted
 let shown = KINDS_SHOWN;
 let counted = null; // {page, error, changes, restsUntil}
 
@@ -21,7 +22,7 @@ let counted = null; // {page, error, changes, restsUntil}
 function countAgain() {
   const began = performance.now();
   const mine = (counted = { page: counted?.page, changes: view.changes, restsUntil: Infinity });
-  findJobs("failures", { tube: view.tube }, JOBS_COUNTED, () => counted === mine && view.name === "failed")
+  findJobs("failures", selection, JOBS_COUNTED, () => counted === mine && view.name === selection.condition)
     .then((page) => (mine.page = page), (error) => (mine.error = error))
     .then(() => {
       mine.restsUntil = performance.now() + Math.max(REST_MIN_MS, REST_FACTOR * (performance.now() - began));
@@ -43,21 +44,21 @@ function kindsOf(jobs, key) {
 }
 
 function drawKind(row, kind) {
-  const tube = kind.tube ?? view.tube;
   const withoutText = `${CAUSES[kind.cause] ?? "failed"}${kind.may_lack_error ? "; the history is incomplete, so error texts may be missing" : ""}`;
   const cause = kind.error ? `${errorLine(kind.error)}${kind.varies ? " (and similar)" : ""}` : withoutText;
   const isByGroup = $("kinds-by").value === "by_group";
   const name = isByGroup ? visible(kind.group) || "No group" : shortType(kind) || cause;
   const error = !isByGroup && kind.type ? cause : "";
-  const link = linkTo(view.tube, { view: "failed", kind: kind.kind });
-  fill(row, { jobs: number(kind.jobs), name, error, tube });
+  const link = linkTo(view.tube, { view: view.name, kind: kind.kind });
+  fill(row, { jobs: number(kind.jobs), name, error, tube: kind.owner });
+  row.firstElementChild.className = view.name;
   row.title = `${name} ${error}`;
   row.setAttribute("aria-current", String(kind.kind) === view.kind);
   row.querySelector("a").href = link;
   row.onclick = (event) => event.target.matches("a, button") || (location.hash = link);
   Object.assign(row.querySelector("button"), {
-    disabled: !kind.can_redrive,
-    onclick: action(() => redriveJobs({ tube, kind: kind.kind }, `of ${tube}`, [name, error].filter(Boolean).join(", "))),
+    disabled: view.name === "failed" && !kind.can_redrive,
+    onclick: action(() => actOn("retry", { ...selection, kind: kind.kind }, [name, error].filter(Boolean).join(", "))),
   });
 }
 
@@ -71,7 +72,7 @@ function draw() {
   const notes = [
     counted?.error?.message,
     kinds.length > shown && `These are the largest ${shown} of ${number(kinds.length)}.`,
-    next && `The newest ${number(jobs.length)} failed jobs are counted; Redrive also takes the older ones.`,
+    next && `The newest ${number(jobs.length)} jobs are counted; Retry also takes the older ones.`,
   ];
   setText($("kinds-note"), notes.filter(Boolean).join(" "));
 }
@@ -84,11 +85,11 @@ $("kinds-more").onclick = () => {
 
 export default {
   id: "kinds",
-  isShown: () => view.name === "failed",
+  isShown: () => view.name === "failed" || view.name === "retrying",
   enter() {
     // A click on a kind changes the address, but not the counts.
-    if (countedTube !== view.tube || !view.kind) counted = null;
-    countedTube = view.tube;
+    if (selection.tube !== view.tube || selection.condition !== view.name || !view.kind) counted = null;
+    selection = { tube: view.tube, condition: view.name };
     draw();
   },
   draw({ tracks_failures }) {

@@ -1,18 +1,18 @@
 // One tube: its figures, policy and jobs, and the actions on it.
 
-import { action, agrees, countJobs, redriveJobs, runBatches } from "./page_dialogs.js";
+import { action, agrees } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { past } from "./page_graphs.js";
 import { JobList } from "./page_job_list.js";
 import { api, view } from "./page_state.js";
-import { count, describeActivity, describeJob, number, size, time, visible } from "./page_text.js";
+import { count, describeActivity, describeJob, number, size, time } from "./page_text.js";
 
 const POLL_MS = 5000; // a worker that polls may sleep for some seconds
 
 let chosen = null; // its numbers, while it exists
 let workers = null; // those that watch it, or have lately served it
 
-const list = new JobList("", drawJobRow, { onSearch: () => drawChosen(chosen) });
+const list = new JobList("", drawJobRow, { narrow: () => ({ state: $("state").value, kind: 0 }) });
 
 function drawJobRow(row, job) {
   const { attempts } = job.failure ?? job;
@@ -28,7 +28,7 @@ function drawFigures(tube) {
   const percentiles = (kind) => [50, 95, 99].map((percent) => figures[`${kind}_p${percent}`]).join(" · ");
   fill($("tube-figures"), {
     ...figures,
-    failed: number(tube.failed),
+    failed: number(tube.failed + tube.failed_elsewhere),
     retrying: number(tube.retrying),
     reserved: number(tube.reserved),
     workers: workers ? countWorkers(tube, workers) : "–",
@@ -74,32 +74,21 @@ function drawPolicy(tube, { policy = {}, counts = {} }) {
   });
   const cause = tube?.ready ? whyJobsWait(tube, policy) : "";
   setText($("waiting"), cause && `Ready jobs wait because ${cause}.`);
+  const target = policy["dead-letter"]?.value ?? "none";
+  const where = target === "none" ? "" : ` (dead-letter=${target})`;
+  list.note = tube?.failed_elsewhere ? `Open Failed for the ${count(tube.failed_elsewhere, "dead letter")} that left this tube${where}.` : "";
+  setText($("elsewhere"), list.note);
 }
 
 function drawChosen(tube) {
-  const state = $("state").value;
-  const isNarrowed = Boolean(view.grep || view.group || view.schedule);
   chosen = tube;
   $("tube-figures").hidden = !tube;
   if (tube) drawFigures(tube);
   setText($("tube-facts"), tube ? factsOf(tube) : "");
   setText($("pause"), tube?.pause_left_ms ? "Resume" : "Pause");
-  setText($("clear"), `Clear${state === "any" ? "" : ` ${state}`}${isNarrowed ? " matches" : ""}`);
-  setText($("redrive"), isNarrowed || state !== "any" ? "Redrive matches" : "Redrive");
-  $("clear").disabled = !tube || state === "reserved";
-  $("kick-buried").disabled = !tube?.buried || isNarrowed; // it would ignore the search
-  $("redrive").disabled = !tube;
 }
 
 // ---- actions ----
-
-async function kickBuried() {
-  const { name: tube, buried } = chosen;
-  if (await agrees("Kick", `${count(buried, "buried job")} of ${tube}`, "Kicked jobs are ready for workers.")) {
-    const { kicked } = await api("POST", "kick-buried", { tube });
-    return `Kicked ${count(kicked, "job")}.`;
-  }
-}
 
 async function pauseOrResume() {
   const { tube } = view;
@@ -111,39 +100,7 @@ async function pauseOrResume() {
   }
 }
 
-const selection = ({ tube, grep, group, schedule }) =>
-  `of ${tube}${schedule && ` from the schedule ${schedule}`}${group && ` in the group ${visible(group)}`}${grep && ` with “${grep}”`}`;
-
-function fromFirstPage(outcome) {
-  if (outcome) list.turnTo([0]);
-  return outcome;
-}
-
-// The list and the buttons select the same jobs.
-const selected = () => ({ tube: view.tube, state: $("state").value, grep: view.grep, group: view.group, schedule: view.schedule });
-
-async function clear() {
-  const which = selected();
-  const counted = await countJobs("count", which);
-  const what = `${count(counted.count, which.state === "any" ? "job" : `${which.state} job`)} ${selection(which)}`;
-  if (!counted.count) return "There is nothing to delete.";
-  // The page's figures for Ready and Delayed leave these out.
-  const failures = [[counted.dead_letters, "dead letter"], [counted.retrying, "retrying job"]].filter(([n]) => n > 0);
-  const including = failures.length ? `, including ${failures.map((part) => count(...part)).join(" and ")}` : "";
-  if (await agrees("Delete", what + including, "This cannot be undone. Reserved jobs and new ones stay.")) {
-    return runBatches("clear", counted, `Deleting ${what}`, "Deleted").then(fromFirstPage);
-  }
-}
-
-function redrive() {
-  const which = selected();
-  return redriveJobs(which, selection(which)).then(fromFirstPage);
-}
-
-$("kick-buried").onclick = action(kickBuried);
 $("pause").onclick = action(pauseOrResume);
-$("clear").onclick = action(clear);
-$("redrive").onclick = action(redrive);
 // Only ready jobs have an order in which they run.
 $("order").onchange = () => {
   if ($("order").value === "priority") $("state").value = "ready";
@@ -168,7 +125,7 @@ export default {
     if (!overview.chosen) return [{}, null];
     return Promise.all([
       api("GET", "policy", { tube: view.tube }),
-      list.load({ ...selected(), order: $("order").value, kind: 0 }),
+      list.load($("order").value),
       overview.tracks_failures && api("GET", "workers", { tube: view.tube }),
     ]);
   },

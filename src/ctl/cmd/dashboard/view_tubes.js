@@ -20,7 +20,7 @@ function drawTubes({ tubes, matches }) {
       reserved: number(tube.reserved),
       delayed: number(tube.scheduled),
       retrying: number(tube.retrying),
-      failed: number(tube.failed),
+      failed: number(tube.failed + tube.failed_elsewhere),
       oldest: tube.due ? time(tube.oldest_ready_ms) : "–",
       bytes: tube.bytes ? size(tube.bytes) : "–",
     });

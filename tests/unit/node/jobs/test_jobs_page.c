@@ -176,6 +176,8 @@ static void a_team_sees_its_dead_letters_in_their_origin(void **state)
         expect_letters(s, "shop", "a", 2, 2);
         expect_letters(s, "", "shop/a", 3, 0);
     }
+    const struct wire_tube_query one = {.tube = "shop/a", .with_origins = true};
+    assert_int_equal(rows_and_runs(s, one), 100);
     jsm_script_run(s, "c3> reserve-job 1; c3> delete 4");
     expect_letters(s, "", "shop/a", 1, 0);
     jsm_script_destroy(s);
