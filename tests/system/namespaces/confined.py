@@ -106,7 +106,7 @@ def fill_neighbor(c, worker):
         c.tool("schedule", "set", name, "--every", "1d", "--tube", "blog/mail", SECRET)
     worker.use("blog/mail")
     worker.watch_only([f"blog/{SECRET}"])
-    ids = [worker.put(SECRET.encode(), delay=delay) for delay in (0, 600, 0, 0, 0)]
+    ids = [worker.put(SECRET.encode(), delay=delay, ttr=3600) for delay in (0, 3600, 0, 0, 0)]
     worker.bury(worker.reserve_job(ids[2])[0])
     worker.delete(worker.reserve_job(ids[3])[0])
     for tube, body in ("shop/lost", SECRET), ("blog/away", "a guest"):
