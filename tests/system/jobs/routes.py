@@ -84,6 +84,20 @@ def older_releases_have_the_same_effect(options):
         both_routes_have_the_same_effect(options, release)
 
 
+def older_clusters_get_the_fallbacks(options):
+    """0.4.0 has no operations on jobs, and 0.2.0 has no conditional commands either."""
+    for release in releases.SECOND, releases.FOURTH:
+        c = Cluster(options, "fallbacks", nodes=1)
+        c.bins["n1"] = c.bins["p1"] = releases.programs(options, release)
+        with c, c.client() as client:
+            jobs = [client.put(b"job") for _ in range(9)]
+            client.reserve_job(jobs[-1])
+            for words, count in ((["bury", *jobs[:4]], 4), (["delete", "--force", jobs[0]], 1), (["kick", jobs[1]], 1),
+                                 (["clear", "default", "--state=buried", "-y"], 2), (["clear", "default", "-y"], 5)):
+                equal(list(c.tool.json(*words, c.via_proxy).values()), [count], f"{words} under {release}")
+            equal(list(read_jobs(client, jobs)), jobs[-1:], "the jobs left")
+
+
 def an_outage_selects_no_fallback(options):
     with Cluster(options, "outage", tls=True) as c:
         await_level(c)
@@ -122,4 +136,5 @@ def selections_and_the_dashboard_need_no_proxy(options):
 
 if __name__ == "__main__":
     testing.main([both_routes_have_the_same_effect, older_releases_have_the_same_effect,
-                  an_outage_selects_no_fallback, selections_and_the_dashboard_need_no_proxy])
+                  older_clusters_get_the_fallbacks, an_outage_selects_no_fallback,
+                  selections_and_the_dashboard_need_no_proxy])
