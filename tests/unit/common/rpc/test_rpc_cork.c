@@ -107,6 +107,10 @@ static bool takes_one_packet_each(void)
 static void a_message_takes_one_packet(void **state)
 {
     (void)state;
+    for (int i = 0; i < 500; i++) { /* gRPC adapts its read buffer to the messages */
+        pass(&server, &client, SMALL);
+        pass(&client, &server, SMALL);
+    }
     for (int attempts = 0; !takes_one_packet_each(); attempts++) {
         assert_true(attempts < ATTEMPTS_MAX);
     }
@@ -181,5 +185,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(credit_for_a_large_message_is_not_held, begin, finish),
         cmocka_unit_test_setup_teardown(waiting_messages_share_a_turn, begin, finish),
     };
+    rpc_limit_read_buffers(); /* as in a node */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
