@@ -85,6 +85,7 @@ static const struct cb_option redrive_flags[] = {
      .help = "redrive at most N jobs a second"},
     {CLI_OPTION(redrive_options, origin, "origin", STRING, "TUBE"),
      .help = "only jobs that were dead-lettered from this tube"},
+    {CLI_OPTION(redrive_options, origin, "o", STRING, "TUBE")}, /* unambiguous up to 0.6.0 */
     SELECTION_FLAGS(redrive_options, "only ready, delayed or buried jobs"),
 };
 
