@@ -2,8 +2,8 @@
 #include "proxy/engine/session/session_internal.h"
 
 /* So much keeps the leader busy, for each message of its window or part of the round trip. */
-#define PIPELINE_BYTES (128 * CB_KIB)
-#define PIPELINE_REQUESTS 4
+#define PIPELINE_BYTES (160 * CB_KIB)
+#define PIPELINE_REQUESTS 6
 #define PIPELINE_PART_NS (2 * CB_NS_PER_MS)
 
 struct early_delete {

@@ -142,7 +142,7 @@ static void pipelines_yield_and_take_turns(void **state)
     rig_deliver(&r, r.last_seq, 0);
     uint64_t last = send_all(first);
     assert_true(first[3] > 0);
-    assert_in_range(last, 100, 300);
+    assert_in_range(last, 100, 400);
     for (int round = 0; round < 3; round++) {
         rig_deliver(&r, r.last_seq, last);
         last = send_all(later);
