@@ -35,6 +35,7 @@ def server(options, subject):
         elif subject is peers.Valkey:
             yield subject(c, "peer", replicas=0).address, PUSH
         else:
+            c.env["peer-0"]["SLOW_DISK_FSYNC"] = 1
             yield subject(c, "peer").address, PUT
 
 

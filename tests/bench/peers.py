@@ -4,6 +4,7 @@
     tests/run tests/bench/peers.py [--rounds 5] [--seconds 3] [--tmpfs] [--peers valkey,waitaof] [LOAD...]
 
     puts          64 producers
+    lone          one producer
     cycles        64 producers, and 64 workers that reserve and delete
     few           4 producers and 4 workers
     8k, 65k       8 producers and 8 workers, with bodies of 8,000 and 65,000 bytes
@@ -48,6 +49,7 @@ from cbtest.testing import check, say, until
 CYCLES = rounds.cycle(64)
 LOADS = {  # the arguments of `coolbeans bench`
     "puts": ["put", "-P", 64],
+    "lone": ["put", "-P", 1],
     "cycles": CYCLES,
     "few": rounds.cycle(4),
     "8k": [*rounds.cycle(8), "--body", 8000],
@@ -271,7 +273,7 @@ def takes_part(name, load):
     if load == "even":
         return name in ("coolbeans", "valkey", "waitaof", "redis")
     # RabbitMQ may push a message before it confirms the publish. A lone client's WAITAOF waits up to a second.
-    if load == "alone" and name in ("rabbitmq", "waitaof"):
+    if load in ("alone", "lone") and name in ("rabbitmq", "waitaof"):
         return False
     return name != "etcd" or load == "puts"
 
@@ -305,11 +307,16 @@ def present(options):
 def main():
     p = rounds.parser(__doc__)
     p.add_argument("--peers", default=",".join(PEERS))
+    p.add_argument("--other", type=pathlib.Path, action="append", default=[], help="the programs of another build")
     options = rounds.parse(p)
     check(set(options.tests) <= set(LOADS), f"the loads are {', '.join(LOADS)}")
     names = present(options)
     with rounds.PackagedCluster(options, "peers") as c:
         targets = {"coolbeans": Target(c.listen, list(c.pids().values()), None)}
+        for build in options.other:
+            other = c.cleanup.enter_context(rounds.PackagedCluster(options, "other", start=False))
+            other.bin = build.resolve()
+            targets[str(build)] = Target(other.start_all().listen, list(other.pids().values()), None)
         started = {}
         for name in names:
             kind = PEERS[name]

@@ -4,7 +4,8 @@
  * a write takes longer; 0 and 1 mean normal speed, and HUNG means that it never ends. A third byte
  * adds that many tenths of a second. The log writes with pwritev2, and LMDB commits with fdatasync.
  *
- * Alternatively, $SLOW_DISK_US adds that many microseconds to each durable write. */
+ * Alternatively, $SLOW_DISK_US adds that many microseconds to each durable write. With
+ * $SLOW_DISK_FSYNC that includes fsync, which beanstalkd uses. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -94,6 +95,11 @@ ssize_t pwritev2(int fd, const struct iovec *iov, int count, off_t offset, int f
     ssize_t result = syscall(SYS_pwritev2, fd, iov, count, offset, 0L, flags);
     delay(LOG, begun_us);
     return result;
+}
+
+int fsync(int fd)
+{
+    return getenv("SLOW_DISK_FSYNC") != NULL ? fdatasync(fd) : (int)syscall(SYS_fsync, fd);
 }
 
 int fdatasync(int fd)
