@@ -141,6 +141,10 @@ enum jobs_result jobs_change_id(
                     "warning: job %" PRIu64 " was reserved; its worker may still be running it\n",
                     id);
         }
+        if (result == JOBS_DONE && op == CB_OP_JOB_BURY && job.row.state == CB_STATE_DELAYED) {
+            fprintf(stderr, "warning: job %" PRIu64 " was delayed, and has lost its due time\n",
+                    id);
+        }
         if (result != JOBS_CHANGED || !jobs_can_change(op, &job.row) || tries == TRIES_MAX) {
             return result;
         }

@@ -329,8 +329,8 @@ def by_age_and_by_id(options, release=None):
         equal(listed("plain", "--older-than", between()), old[:2], "the old jobs")
         equal(listed("plain", "--newer-than", between(), "-n", 1), new[:1], "the first new job")
         equal(listed("plain", "--grep=old", "--grep=later"), [old[1]], "the job with both texts")
-        done = tool("clear", "keyed", "--state=ready", "--older-than", between(), "--yes")
-        equal((listed("keyed"), "Skipped 1 " in done.stderr), ([old[3], new[3]], True), "the jobs with keys")
+        done = tool.json("clear", "keyed", "--state=ready", "--older-than", between(), "--yes")
+        equal((listed("keyed"), done["skipped_unique"]), ([old[3], new[3]], 1), "the jobs with keys")
         tool("clear", "keyed", "--failed", "--older-than", between(), "--yes")
         equal(listed("dead"), [new[2]], "the dead letters")
         equal(tool.json("redrive", "dead", "--failed", "--older-than", between()), {"redriven": 0}, "old ones")
@@ -344,7 +344,7 @@ def by_age_and_by_id(options, release=None):
 
 
 def by_age_under_older_leaders(options):
-    for release in releases.FIFTH, "b500893e":
+    for release in releases.FIFTH, releases.SIXTH:
         by_age_and_by_id(options, release)
 
 

@@ -90,7 +90,7 @@ export async function actOn(name, selection, note = "") {
   if (!counted.count) return `${skipped || none} ${note}`;
   const what = describe(selection, counted);
   const others = counted.tubes.filter((tube) => !Object.hasOwn(counted.owners, tube));
-  const details = [note, others.length && `The dead letters are in ${listTubes(others)}.`, effect, skipped];
+  const details = [note || (selection.kind && "Only the jobs of the selected kind."), others.length && `The dead letters are in ${listTubes(others)}.`, effect, skipped];
   if (await agrees(verb, what + (selection.condition ? "" : describeFailures(counted)), details.filter(Boolean).join("\n\n"))) {
     return runBatches(name, counted, `${working} ${what}`, done);
   }

@@ -61,7 +61,12 @@ static enum cli_exit run_redrive(struct cli *cli)
     const struct cb_policies *set = &r->policies.set;
     const struct cb_policy_value *target =
         cb_policy_get(cb_policies_match(set, cb_span_str(tube)), CB_POLICY_DEAD_LETTER);
-    if (target != NULL && !cb_span_eq(target->text, cb_span_str(tube)) && !o->selection.failed) {
+    if (o->selection.retrying) {
+        fputs("Note: to run retrying jobs now, use 'coolbeans kick --retrying'.\n", stderr);
+    } else if (r->tube.n == 0 && tube[strspn(tube, "0123456789")] == '\0') {
+        fprintf(stderr, "Note: to redrive one job, use --id %s.\n", tube);
+    } else if (target != NULL && !cb_span_eq(target->text, cb_span_str(tube)) &&
+               !o->selection.failed) {
         fprintf(stderr, "Note: the dead letters of %s are in %.*s; to return them, add --failed.\n",
                 tube, CTL_TEXT(target->text));
     }

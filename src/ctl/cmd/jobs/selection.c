@@ -89,6 +89,9 @@ bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s)
         fputs("Note: --group misses dead letters in other tubes; use --where PATH=VALUE.\n",
               stderr);
     }
+    if (q->backup != NULL && s->condition != CB_CONDITION_NONE && s->filter.grep[0] != NULL) {
+        fputs("Note: a backup has no error texts, so --grep searches only bodies.\n", stderr);
+    }
     const struct ctl_coverage *coverage =
         q->history != NULL ? ctl_history_coverage(q->history) : NULL;
     if (q->unsearched > 0) {
@@ -168,7 +171,13 @@ void selection_print_count(struct cli *cli, enum cb_op op, uint64_t n)
 
 static void print_result(struct cli *cli, const struct ctl_action *a)
 {
-    selection_print_count(cli, a->op, a->done);
+    if (cli->json && a->with_key > 0) {
+        json_t *result = ctl_json_count(participles[a->op], a->done);
+        ctl_json_set_number(result, "skipped_unique", a->with_key);
+        cli_print_json(cli, result);
+    } else {
+        selection_print_count(cli, a->op, a->done);
+    }
     cli_flush(cli);
     if (a->of_symfony > 0) {
         fprintf(
@@ -186,7 +195,8 @@ static void print_result(struct cli *cli, const struct ctl_action *a)
     if (a->with_key > 0) {
         fprintf(stderr,
                 "Skipped %" PRIu64
-                " waiting job%s with a unique key, which may hold a newer put's work.\n",
+                " waiting job%s with a unique key, which can hold the work of puts of any age; "
+                "select such jobs by id or with --where.\n",
                 a->with_key, ctl_text_plural(a->with_key));
     }
     if (a->done < a->count) {
@@ -209,8 +219,14 @@ enum cli_exit selection_act(struct cli *cli,
     if (ok && a.op == CB_OP_JOB_BURY && a.delayed > 0) {
         fprintf(stderr,
                 "warning: this drops the due time of %" PRIu64 " delayed job%s, which a kick "
-                "then makes ready at once; --state ready spares delayed jobs\n",
-                a.delayed, ctl_text_plural(a.delayed));
+                "then makes ready at once%s\n",
+                a.delayed, ctl_text_plural(a.delayed),
+                s->state == 0 && s->condition == CB_CONDITION_NONE
+                    ? "; --state ready spares delayed jobs"
+                    : "");
+    }
+    if (ok && a.op == CB_OP_JOB_KICK && s->condition == CB_CONDITION_FAILED) {
+        fputs("Note: kick leaves ready dead letters; 'coolbeans redrive' returns them.\n", stderr);
     }
     ok = ok && (a.op != CB_OP_JOB_DELETE || a.count == 0 || is_confirmed(cli, s, &a)) &&
          apply_all(&a, q, rate);
