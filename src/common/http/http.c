@@ -77,6 +77,25 @@ const char *http_request_query(const struct http_request *r, const char *name)
     return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
 }
 
+static enum MHD_Result find_nul(void *found,
+                                enum MHD_ValueKind kind,
+                                const char *name,
+                                size_t name_len,
+                                const char *value,
+                                size_t value_len)
+{
+    (void)kind;
+    *(bool *)found |= strlen(name) != name_len || (value != NULL && strlen(value) != value_len);
+    return MHD_YES;
+}
+
+bool http_request_query_has_nul(const struct http_request *r)
+{
+    bool found = false;
+    (void)MHD_get_connection_values_n(r->connection, MHD_GET_ARGUMENT_KIND, find_nul, &found);
+    return found;
+}
+
 /* Browsers split cookies at each semicolon. libmicrohttpd honors quotes, so one unpaired quote in
  * another application's cookie would hide all later cookies. */
 struct cb_span http_request_cookie(const struct http_request *r, const char *name)

@@ -61,6 +61,8 @@ const char *http_request_path(const struct http_request *r);
 /* NULL when there is none. Values of the query are decoded. */
 const char *http_request_header(const struct http_request *r, const char *name);
 const char *http_request_query(const struct http_request *r, const char *name);
+/* Returns true if a parameter has %00, at which its string would end early. */
+bool http_request_query_has_nul(const struct http_request *r);
 /* Empty when there is none. */
 struct cb_span http_request_cookie(const struct http_request *r, const char *name);
 unsigned http_request_count_headers(const struct http_request *r, const char *name);

@@ -31,6 +31,7 @@ def others_are_kept_out(url):
             (403, "GET", own.path, {"Host": "other.invalid"}),
             (403, "POST", own.path + "delete?id=1", {"Origin": "http://other.invalid"}),
             (404, "GET", own.path + "delete?id=1", {}),
+            (400, "GET", own.path + "count?tube=default&grep=%00", {}),
             (400, "POST", own.path + "pause?tube=a%0d%0adelete+1", {})]:
         connection = http.client.HTTPConnection(own.netloc, timeout=30)
         connection.request(method, path, headers=headers)

@@ -209,6 +209,9 @@ static const char *optional_arg(const struct http_request *r, const char *name)
 static bool read_args(const struct http_request *r, struct dashboard_args *a, struct cb_buf *error)
 {
     static const char *const conditions[] = {"any", "failed", "retrying", NULL};
+    if (http_request_query_has_nul(r)) { /* a shorter search would select more jobs */
+        return CB_FAIL(error, "the request has a NUL character; search for the text beside it");
+    }
     a->wants_history = http_request_query(r, "history") != NULL;
     a->allows_partial = http_request_query(r, "partial") != NULL;
     a->tube = arg(r, "tube", "");
