@@ -153,7 +153,9 @@ static bool apply_all(struct ctl_action *a, struct ctl_queue *q, uint64_t rate)
     fputs(is_terminal ? "\033[K" : "", stderr);
     if (!ok &&
         (a->done > 0 || !ctl_leader_has_refused(q->leader) || ctl_leader_has_resent(q->leader))) {
-        cb_buf_printf(q->error, ". At least %" PRIu64 " were %s; run it again for the rest",
+        cb_buf_printf(q->error,
+                      ". At least %" PRIu64 " were %s, and the last batch may still take effect; "
+                      "run it again for the rest",
                       a->done, participles[a->op]);
     }
     return ok;

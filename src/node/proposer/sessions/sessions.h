@@ -110,7 +110,9 @@ uint64_t sessions_next_check_ns(const struct sessions *all);
 bool sessions_need_entry(const struct sessions *all);
 /* Returns true if all queues together hold at least `bytes`, which is not 0. */
 bool sessions_have_queued(const struct sessions *all, uint64_t bytes);
-/* While held, the operators' queue gets no turn and counts as empty, unless it is short. */
+/* So few operations are not bulk work. */
+#define SESSIONS_FEW_OPERATIONS 16
+/* While held, the operators' queue gets no turn and counts as empty, unless it has so few. */
 void sessions_hold_calls(struct sessions *all, bool hold);
 /* Returns true if a policy has resend-window, so that the order between sessions matters. */
 bool sessions_are_ordered(struct sessions *all);

@@ -3,9 +3,6 @@
 #include "common/base/cb_bytes.h"
 #include "node/proposer/sessions/sessions_internal.h"
 
-/* So few waiting operations are not bulk work. */
-#define FEW_OPERATIONS 16
-
 struct call {
     struct cb_list link; /* sessions_calls.waiting */
     proposer_reply_fn done;
@@ -59,7 +56,7 @@ enum proposer_call sessions_call(struct sessions *all,
 void sessions_hold_calls(struct sessions *all, bool hold)
 {
     size_t n = cb_buf_len(&all->calls.revisions) / sizeof(uint64_t);
-    if (hold && n > FEW_OPERATIONS) {
+    if (hold && n > SESSIONS_FEW_OPERATIONS) {
         cb_list_remove(&all->calls.queue.link);
     } else if (n > 0 && !cb_list_is_linked(&all->calls.queue.link)) {
         cb_list_push_back(&all->queues, &all->calls.queue.link);

@@ -120,7 +120,7 @@ uint64_t term_turn(struct term *t)
         (streams_have_all_resent(t->streams) || now_ns >= t->deadline_ns)) {
         set_state(t, TERM_SERVING);
     }
-    term_background_check(t);
+    term_background_check(t, now_ns);
     term_propose(t, now_ns);
     if (!reads_confirm(t->reads, now_ns)) {
         term_propose(t, now_ns);

@@ -31,6 +31,7 @@ struct term {
         uint64_t capacity; /* as proposer_env.background_capacity, in this turn */
         uint64_t batch;    /* the last entry that got that capacity */
         uint64_t at_ns;    /* when an allowance was last above 0 */
+        uint64_t calls_ns; /* when a large call may next run without capacity */
         uint32_t sources;  /* as jsm_work, of the last entry that had any */
     } background;
 };

@@ -6,6 +6,8 @@
  * does not wait for a commit. The second time is added for each source, to limit their total. */
 #define MINIMUM_EVERY_NS (20 * CB_NS_PER_MS)
 #define MINIMUM_SOURCE_NS (CB_NS_PER_MS / 2)
+/* The same for operators' large calls, which time out, and keep later calls waiting. */
+#define MINIMUM_CALL_NS (2 * CB_NS_PER_S)
 
 static bool has_allowances(const struct term *t)
 {
@@ -17,11 +19,12 @@ static bool is_work_left(const struct term *t)
     return jsm_next_due_ns(t->ctx->machine) <= jsm_stamp_ns(t->ctx->machine);
 }
 
-void term_background_check(struct term *t)
+void term_background_check(struct term *t, uint64_t now_ns)
 {
     const struct proposer_env *env = &t->ctx->env;
     t->background.capacity = has_allowances(t) ? env->background_capacity(env->data) : UINT64_MAX;
-    sessions_hold_calls(t->sessions, t->background.capacity == 0);
+    sessions_hold_calls(t->sessions,
+                        t->background.capacity == 0 && now_ns < t->background.calls_ns);
 }
 
 /* The capacity does not show the entries in flight, so only one of them continues a flood. */
@@ -55,4 +58,9 @@ void term_background_applied(struct term *t)
 {
     uint32_t sources = jsm_read_work(t->ctx->machine).sources;
     t->background.sources = sources > 0 ? sources : t->background.sources;
+    uint32_t n_operations;
+    (void)jsm_replies(t->ctx->machine, &n_operations);
+    if (n_operations > SESSIONS_FEW_OPERATIONS) {
+        t->background.calls_ns = prop_now_ns(t->ctx) + MINIMUM_CALL_NS;
+    }
 }

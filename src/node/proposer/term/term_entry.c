@@ -156,5 +156,6 @@ uint64_t term_next_entry_ns(const struct term *t)
     }
     uint64_t next = cb_min(sessions_next_check_ns(t->sessions), timed_work_ns(t, now_ns));
     next = cb_min(next, pipeline_counts_due_ns(t->pipeline));
+    next = t->background.calls_ns > now_ns ? cb_min(next, t->background.calls_ns) : next;
     return t->state == TERM_AWAITING_PROXIES ? cb_min(next, t->deadline_ns) : next;
 }

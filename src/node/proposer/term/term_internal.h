@@ -15,7 +15,7 @@ uint64_t term_next_entry_ns(const struct term *t);
 /* ---- term_background.c ---- */
 
 /* Updates the capacity for background work. Call it before a turn's entries. */
-void term_background_check(struct term *t);
+void term_background_check(struct term *t, uint64_t now_ns);
 /* Returns when the next entry can have an allowance above 0. */
 uint64_t term_background_next_ns(const struct term *t);
 void term_background_allow(struct term *t, struct draft *d, uint64_t now_ns);

@@ -129,25 +129,36 @@ static void count_replies(void *owner, const struct cb_reply *replies, uint32_t 
     *(uint32_t *)owner += replies != NULL ? n : 0;
 }
 
+/* Returns the milliseconds until a call of `n` operations has its replies. */
+static unsigned time_call(uint32_t n)
+{
+    static uint32_t n_replies;
+    struct cb_command commands[FLOOD];
+    for (unsigned i = 0; i < n; i++) {
+        commands[i] = (struct cb_command){.op = CB_OP_RAISE_NEXT_ID, .id = 1};
+    }
+    n_replies = 0;
+    assert_int_equal(proposer_call(d.p, commands, NULL, n, count_replies, &n_replies, NULL),
+                     PROPOSER_CALL_TAKEN);
+    proposer_turn(d.p);
+    unsigned ms = 0;
+    for (; n_replies < n && ms < 5000; ms++) {
+        desk_advance(&d, CB_NS_PER_MS);
+        desk_apply_all(&d);
+    }
+    return ms;
+}
+
 static void expiry_and_large_calls_wait_for_capacity(void **state)
 {
     (void)state;
-    static uint32_t n_replies;
-    struct cb_command commands[FLOOD];
-    for (unsigned i = 0; i < FLOOD; i++) {
-        commands[i] = (struct cb_command){.op = CB_OP_RAISE_NEXT_ID, .id = 1};
-    }
     put("expiring", FLOOD, 0);
-    for (uint32_t n = 1; n <= FLOOD; n += FLOOD - 1) {
-        assert_int_equal(proposer_call(d.p, commands, NULL, n, count_replies, &n_replies, NULL),
-                         PROPOSER_CALL_TAKEN);
-        pass(1000);
-        assert_int_equal(n_replies, 1);
-    }
+    assert_int_equal(time_call(FLOOD), 1);
+    assert_int_equal(time_call(1), 1);
+    assert_in_range(time_call(FLOOD), 1500, 2500);
     assert_int_equal(ready("expiring"), FLOOD);
     d.lacks_background_capacity = false;
-    pass(100);
-    assert_int_equal(n_replies, 1 + FLOOD);
+    assert_int_equal(time_call(FLOOD), 1);
     assert_int_equal(ready("expiring"), 0);
 }
 
