@@ -339,7 +339,7 @@ static void store_charge(struct history_db *db, struct history_charge *c)
 struct history_tube history_db_copy_tube(struct history_db *db, struct cb_span name)
 {
     struct history_tube tube = {""};
-    if (cb_tube_name_is_valid(name)) {
+    if (name.len > 0 && cb_tube_name_is_valid(name)) {
         memcpy(tube.text, name.ptr, name.len);
     } else if (name.len > 0) {
         history_db_reject(db, "a tube's name is corrupt");
