@@ -52,8 +52,9 @@ void leader_stop(struct leader *l);
 /* Returns true, and abandons the stream, if its node no longer leads this cluster. */
 bool leader_refuse(struct leader *l, const struct wire_attached *a);
 void leader_accept(struct leader *l, const struct wire_attached *a);
-/* The leader has confirmed a message that was sent at this time. */
-void leader_note_confirmed(struct leader *l, uint64_t sent_ns);
+/* The leader has confirmed a message that was sent at this time. `is_waiting`: jobs from before
+ * the attach still wait for the leader's memory, so the stream has not shown it carries them. */
+void leader_note_confirmed(struct leader *l, uint64_t sent_ns, bool is_waiting);
 /* Closes the stream, logs why, and tries another node. */
 void leader_abandon(struct leader *l, enum engine_note why, uint64_t number);
 /* Causes the event cluster_reset, and tries the same node again. */

@@ -18,6 +18,7 @@ struct leader_reach {
 struct leader_outage {
     uint64_t term;
     uint64_t first_ns, last_ns; /* moments without an accepted stream */
+    uint64_t waited_ns;         /* the last confirmation with `is_waiting` */
 };
 
 struct leader_node {

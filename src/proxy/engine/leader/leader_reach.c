@@ -21,7 +21,7 @@ void leader_track_outage(struct leader *l)
 {
     struct leader_outage *o = &l->outage;
     uint64_t now_ns = l->env->now_ns;
-    if (o->term != l->led_term || now_ns - o->last_ns >= STEADY_NS) {
+    if (o->term != l->led_term || now_ns - cb_max(o->last_ns, o->waited_ns) >= STEADY_NS) {
         *o = (struct leader_outage){.term = l->led_term};
     }
     if (l->stream != LEADER_ACCEPTED) {
@@ -30,9 +30,11 @@ void leader_track_outage(struct leader *l)
     }
 }
 
-void leader_note_confirmed(struct leader *l, uint64_t sent_ns)
+void leader_note_confirmed(struct leader *l, uint64_t sent_ns, bool is_waiting)
 {
-    if (sent_ns >= l->outage.last_ns + RESENT_NS) {
+    if (is_waiting) {
+        l->outage.waited_ns = l->env->now_ns;
+    } else if (sent_ns >= l->outage.last_ns + RESENT_NS) {
         l->outage = (struct leader_outage){.term = l->led_term};
     }
 }

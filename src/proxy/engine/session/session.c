@@ -157,7 +157,9 @@ static void confirm(struct session *s, uint64_t seq)
         s->lease.renewed_ns = st->probe_ns;
         uint64_t took_ns = cb_max(s->env->now_ns - st->probe_ns, 1);
         st->round_trip_ns = st->round_trip_ns != 0 ? cb_min(st->round_trip_ns, took_ns) : took_ns;
-        leader_note_confirmed(s->leader, st->probe_ns);
+        leader_note_confirmed(s->leader, st->probe_ns,
+                              st->next_request <= st->resend_end ||
+                                  s->seen_result < s->gap.stale_result);
         s->lease.is_fenced = s->env->now_ns >= fence_ns(s);
     }
 }

@@ -3,7 +3,7 @@
 
 static struct rig r;
 static bool drops_padding;
-static uint64_t attach_ms;
+static uint64_t attach_ms, allowed_bytes, last_result;
 
 static void watch_replies(uint32_t node)
 {
@@ -21,7 +21,7 @@ static int set_up(void **state)
 {
     (void)state;
     drops_padding = false;
-    attach_ms = 0;
+    attach_ms = allowed_bytes = last_result = 0;
     rig_start(&r);
     for (uint32_t node = 0; node < RIG_NODES; node++) {
         watch_replies(node);
@@ -57,6 +57,7 @@ static void run(unsigned seconds, void (*step)(void))
 static void confirm(void)
 {
     rig_writable(&r);
+    r.reply.allowed_bytes = allowed_bytes;
     rig_deliver(&r, r.last_seq, 0);
 }
 
@@ -74,7 +75,8 @@ static void reconnect(void)
     rig_sleep(&r, 400);
     watch_replies(0);
     r.now_ns += attach_ms * CB_NS_PER_MS;
-    rig_attached(&r, 9, 0, 0);
+    rig_attached(&r, 9, 0, last_result);
+    r.reply.allowed_bytes = allowed_bytes;
     rig_deliver(&r, 1, 0);
 }
 
@@ -123,6 +125,32 @@ static void a_slow_attach_does_not_end_a_stall(void **state)
     assert_true(r.reach[1].last.stalled_on == 1 && wire_reach_has(&r.reach[1].last, 2));
 }
 
+/* Stranded proxies take turns at the leader's memory, and their heartbeats pass meanwhile. */
+static void stalls_despite_heartbeats(void)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        reconnect();
+        run(8, confirm);
+    }
+    assert_true(r.reach[1].last.stalled_on == 1 && wire_reach_has(&r.reach[1].last, 2));
+}
+
+static void a_request_that_waits_for_memory_does_not_end_a_stall(void **state)
+{
+    (void)state;
+    rig_connect(&r, 0);
+    rig_write(&r, 0, "put 0 0 60 1\r\nx\r\n");
+    allowed_bytes = 1;
+    stalls_despite_heartbeats();
+}
+
+static void a_result_that_waits_for_memory_does_not_end_a_stall(void **state)
+{
+    (void)state;
+    last_result = 1;
+    stalls_despite_heartbeats();
+}
+
 static void a_proxy_that_loses_large_packets_can_use_nobody(void **state)
 {
     (void)state;
@@ -159,6 +187,8 @@ int main(void)
         TEST(a_served_proxy_tells_only_the_leader_what_it_lacks),
         TEST(a_stalled_proxy_tells_the_followers_until_it_is_served),
         TEST(a_slow_attach_does_not_end_a_stall),
+        TEST(a_request_that_waits_for_memory_does_not_end_a_stall),
+        TEST(a_result_that_waits_for_memory_does_not_end_a_stall),
         TEST(a_proxy_that_loses_large_packets_can_use_nobody),
         TEST(a_leader_that_is_connected_but_slow_is_not_reported),
         TEST(a_slow_link_that_moves_is_not_reported),
