@@ -1,5 +1,6 @@
 #include "common/wire/wire_history.h"
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_tube_name.h"
 #include "common/wire/wire_table.h"
@@ -91,6 +92,13 @@ wire_record_decode(struct wire_record *m, struct wire_arena **arena, struct cb_s
 void wire_record_arena_destroy(struct wire_arena *arena)
 {
     wire_decode_arena_destroy(arena);
+}
+
+void wire_record_order_times(struct wire_record *m)
+{
+    for (uint32_t i = 1; i < m->n_steps; i++) {
+        m->steps[i].at_ms = cb_max(m->steps[i].at_ms, m->steps[i - 1].at_ms);
+    }
 }
 
 void wire_record_insert(struct wire_record *m, uint32_t at, const struct wire_step *added)

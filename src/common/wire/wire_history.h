@@ -60,6 +60,8 @@ wire_record_decode(struct wire_record *m, struct wire_arena **arena, struct cb_s
 void wire_record_arena_destroy(struct wire_arena *arena);
 /* Inserts a step before that index. A full record drops the step after its first ones. */
 void wire_record_insert(struct wire_record *m, uint32_t at, const struct wire_step *added);
+/* Raises each step's time to that of the one before. A clock can be set back between two. */
+void wire_record_order_times(struct wire_record *m);
 /* Returns the last step of that kind, or NULL. */
 const struct wire_step *wire_record_find(const struct wire_record *m, enum cb_step kind);
 

@@ -110,4 +110,5 @@ void history_merge(const struct history_copies *copies, struct wire_record *out)
             }
         }
     }
+    wire_record_order_times(out);
 }

@@ -79,6 +79,7 @@ static void add(struct answer *a, struct history_record *r, bool is_letter)
         f->steps[i].at_ms = to_wall_ms(a, f->steps[i].at_ms);
         confine(ns, &f->steps[i]);
     }
+    wire_record_order_times(f);
     wire_history_page_encode(&(struct wire_history_page){.records = f, .n_records = 1},
                              &a->question->page);
     a->n_records++;

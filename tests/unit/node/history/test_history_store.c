@@ -399,6 +399,20 @@ static void a_step_of_the_clock_moves_no_record(CB_UNUSED void **state)
     assert_int_equal(r->page.records[0].id, 2);
 }
 
+static void steps_keep_their_order_when_the_clock_is_set_back(CB_UNUSED void **state)
+{
+    r->task.is_wall_agreed = true;
+    r->task.to_wall_ms = 500000;
+    step(1, CB_STEP_PUT);
+    run();
+    r->task.to_wall_ms = 100000;
+    step(1, CB_STEP_RESERVED);
+    step(1, CB_STEP_DELETED);
+    assert_int_equal(list(), 1);
+    assert_int_equal(r->page.records[0].steps[0].at_ms, 501000);
+    assert_int_equal(r->page.records[0].steps[2].at_ms, 501000);
+}
+
 static void a_team_reads_only_its_own_records(CB_UNUSED void **state)
 {
     struct jsm_event e = event(1, CB_STEP_DELETED, "older than its namespace");
@@ -659,6 +673,7 @@ int main(void)
         TEST(a_lower_limit_trims_in_small_steps),
         TEST(a_reader_or_a_later_version_deletes_nothing),
         TEST(a_step_of_the_clock_moves_no_record),
+        TEST(steps_keep_their_order_when_the_clock_is_set_back),
         TEST(a_team_reads_only_its_own_records),
         TEST(a_file_of_0_5_opens),
         TEST(a_file_of_0_6_opens),
