@@ -19,7 +19,7 @@ struct tube {
     struct jsm_tube_view view;
     struct jsm_groups_view groups;
     uint64_t age_ns; /* of its oldest ready job */
-    uint64_t failed;
+    uint64_t failed, paused;
     struct jsm_activity_view activity; /* only of a named tube */
 };
 
@@ -122,6 +122,7 @@ static struct tubes *choose(const struct jsm *m, uint64_t now_ns)
         v.groups = jsm_read_groups(m, i);
         v.groups.blocked_ns += v.groups.blocked > 0 ? now_ns - jsm_stamp_ns(m) : 0;
         v.failed = v.view.buried + v.view.dead_letters;
+        v.paused = v.view.pause_left_ns > now_ns - jsm_stamp_ns(m);
         t->failed += v.failed;
         t->retrying += v.view.retrying;
         add(t, &v);
@@ -194,6 +195,8 @@ static void write_tubes(struct cb_buf *out, const struct tubes *t)
                  AT(view.watching));
     write_column(out, t, metrics_gauge, "coolbeans_tube_waiting",
                  "Clients that wait for a job from a tube.", AT(view.waiting));
+    write_column(out, t, metrics_gauge, "coolbeans_tube_paused", "1 while a tube is paused.",
+                 AT(paused));
     metrics_gauge(out, "coolbeans_other_tubes_jobs",
                   "Jobs by state in the tubes that have no series of their own.");
     write_states(out, "coolbeans_other_tubes_jobs", NULL, t->others);

@@ -192,9 +192,12 @@ static void a_blocked_group_shows_although_its_tube_is_small(void **state)
         (void)snprintf(line, sizeof(line), "c1> use t%u; c1> put 0 0 60 x", i / 3);
         jsm_script_run(s, line);
     }
+    jsm_script_run(s, "c1> pause-tube t0 8; c1> pause-tube t1 6");
     const struct jsm *m = jsm_script_machine(s);
     metrics_jobs(m, jsm_stamp_ns(m) + 7 * CB_NS_PER_S, NULL, &b);
     const char *text = text_of(&b);
+    assert_non_null(strstr(text, "\ncoolbeans_tube_paused{tube=\"t0\"} 1"));
+    assert_non_null(strstr(text, "\ncoolbeans_tube_paused{tube=\"t1\"} 0"));
     assert_non_null(strstr(text, "\ncoolbeans_other_tubes_group_blocked_seconds 7"));
     assert_non_null(strstr(text, "\ncoolbeans_other_tubes_oldest_ready_job_age_seconds 0"));
     cb_buf_fini(&b);
