@@ -31,8 +31,8 @@ CORE_INTERFACE = {"jsm.h", "jsm_limit.def", "jsm_rule.def"}
 STORED_TUBE_FIELDS = dict.fromkeys(
     ["is_namespace", "namespace_jobs", "namespace_timeouts", "namespace_max_jobs", "namespace_max_bytes"], "namespace")
 
-# Any feature may read its keys from a policy, and keep its fields in a job's extras.
-SHARED = {"policy", "extras"}
+# Any feature may read its keys from a policy, keep its fields in a job's extras, and report what operators see.
+SHARED = {"policy", "extras", "activity"}
 # Feature -> the other features that it uses, and why. Prefer an event in the seam to a new row.
 USES = {
     "capacity": {"namespace": "a namespace has caps, and shares the table of tubes"},

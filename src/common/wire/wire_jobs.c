@@ -90,12 +90,40 @@ static const struct wire_field group_row_fields[] = {
 };
 static const struct wire_table group_row = WIRE_TABLE(group_row, group_row_fields, check_group_row);
 
+static const struct wire_field suspect_fields[] = {
+    [1] = WIRE_FIELD(wire_tube_suspect, role),
+    [2] = WIRE_FIELD(wire_tube_suspect, id),
+    [3] = WIRE_FIELD(wire_tube_suspect, state),
+    [4] = WIRE_FIELD(wire_tube_suspect, reserves),
+    [5] = WIRE_FIELD(wire_tube_suspect, cause),
+    [6] = WIRE_SPAN(wire_tube_suspect, holder, CB_ADDRESS_MAX),
+    [7] = WIRE_FIELD(wire_tube_suspect, blocked_ms),
+};
+static const struct wire_table suspect = WIRE_TABLE(tube_suspect, suspect_fields, NULL);
+
+static const struct wire_field flow_fields[] = {
+    [1] = WIRE_FIELD(wire_tube_flow, quiet_ms),
+    [2] = WIRE_FIELD(wire_tube_flow, runs),
+    [3] = WIRE_FIELD(wire_tube_flow, failures),
+    [4] = WIRE_FIELD(wire_tube_flow, earlier_ms),
+    [5] = WIRE_FIELD(wire_tube_flow, earlier_ready),
+    [6] = WIRE_FIELD(wire_tube_flow, recent_throttle),
+    [7] = WIRE_FIELD(wire_tube_flow, is_full),
+    [8] = WIRE_FIELD(wire_tube_flow, is_overtaken),
+    [9] = WIRE_FIELD(wire_tube_flow, is_worker_active),
+    [10] = WIRE_OPTIONAL(wire_tube_flow, suspect, suspect),
+    [11] = WIRE_SPAN(wire_tube_flow, main_group, CB_GROUP_NAME_MAX),
+};
+static const struct wire_table flow = WIRE_TABLE(tube_flow, flow_fields, NULL);
+
 static const struct wire_field tube_row_fields[] = {
     [1] = WIRE_SPAN(wire_tube_row, name, CB_TUBE_NAME_MAX),
     WIRE_TUBE_NUMBERS(TUBE_NUMBER)
     [13] = WIRE_FIELD(wire_tube_row, throttle),
     [16] = WIRE_OPTIONAL(wire_tube_row, activity, activity),
     [17] = WIRE_OPTIONAL(wire_tube_row, groups, groups),
+    [21] = WIRE_FIELD(wire_tube_row, open_ms),
+    [22] = WIRE_OPTIONAL(wire_tube_row, flow, flow),
 };
 static const struct wire_table tube_row = WIRE_TABLE(tube_row, tube_row_fields, check_tube_row);
 
@@ -106,6 +134,7 @@ static const struct wire_field tube_page_fields[] = {
     [4] = WIRE_FIELD(wire_tube_page, tracks_failures),
     [5] = WIRE_LIST(wire_tube_page, largest_groups, n_largest_groups, .table = &group_row),
     [6] = WIRE_LIST(wire_tube_page, blocked_groups, n_blocked_groups, .table = &group_row),
+    [7] = WIRE_FIELD(wire_tube_page, tracks_flow),
 };
 static const struct wire_table tube_page = WIRE_TABLE(tube_page, tube_page_fields, NULL);
 

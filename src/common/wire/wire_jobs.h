@@ -62,12 +62,30 @@ struct wire_group_row {
     uint64_t blocker, blocker_state, blocked_ms;
 };
 
+enum wire_suspect_role { WIRE_SUSPECT_LOOPS = 1, WIRE_SUSPECT_BLOCKS, WIRE_SUSPECT_RUNS };
+
+struct wire_tube_suspect {
+    uint64_t id, blocked_ms;
+    uint32_t role, state, reserves, cause;
+    struct cb_span holder;
+};
+
+struct wire_tube_flow {
+    uint64_t quiet_ms;
+    uint32_t runs, failures, earlier_ms, earlier_ready, recent_throttle;
+    bool is_full, is_overtaken, is_worker_active;
+    struct wire_tube_suspect suspect;
+    struct cb_span main_group;
+};
+
 struct wire_tube_row {
     struct cb_span name;
     struct wire_tube_activity activity;
     struct wire_tube_groups groups;
     uint32_t throttle; /* enum cb_throttle, or a value of a later release */
     WIRE_TUBE_NUMBERS(X)
+    uint64_t open_ms;
+    struct wire_tube_flow flow;
 };
 
 struct wire_job_row {
@@ -95,7 +113,7 @@ struct wire_tube_page {
     struct wire_tube_row *tubes;
     uint32_t n_tubes, cap_tubes;
     uint64_t next, next_id;
-    bool tracks_failures;
+    bool tracks_failures, tracks_flow;
     struct wire_group_row largest_groups[WIRE_GROUP_ROWS_MAX], blocked_groups[WIRE_GROUP_ROWS_MAX];
     uint32_t n_largest_groups, n_blocked_groups;
     struct wire_arena *arena;

@@ -5,6 +5,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
+#include "node/jobs/jobs_flow.h"
 #include "node/jobs/jobs_scope.h"
 #include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_group.h"
@@ -144,6 +145,7 @@ static void add_tube(struct wire_tube_page *page,
         .pause_left_ms = left_ms(r, t.pause_left_ns),
         .oldest_ready_ms = age_ns != JSM_NEVER ? (age_ns + r->elapsed_ns) / CB_NS_PER_MS : 0,
     };
+    jobs_flow_fill(&page->tubes[page->n_tubes - 1], r, &t, &activity.minute);
 }
 
 /* Limits the rows for tubes of which only dead letters are left. */
@@ -163,7 +165,9 @@ static void add_recent_tube(void *data, struct cb_span name, const struct jsm_ac
     if (recent->only.len > 0 ? cb_span_eq(recent->only, name)
                              : cb_namespace_contains(recent->ns, name)) {
         *wire_tube_page_add(recent->page) = (struct wire_tube_row){
-            .name = cb_namespace_strip(recent->ns, name), .activity = activity_of(a)};
+            .name = cb_namespace_strip(recent->ns, name),
+            .activity = activity_of(a),
+            .flow = {.runs = a->minute.runs, .failures = a->minute.failures}};
     }
 }
 
@@ -197,7 +201,8 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
                         const struct wire_tube_query *q,
                         struct cb_buf *out)
 {
-    struct wire_tube_page page = {.next_id = jsm_read_next_id(r->machine), .tracks_failures = true};
+    struct wire_tube_page page = {
+        .next_id = jsm_read_next_id(r->machine), .tracks_failures = true, .tracks_flow = true};
     if (q->with_recent) { /* on every page, because a tube can end between two */
         struct recent_tubes recent = {&page, cb_span_str(q->tube), ns};
         jsm_list_recent_tubes(r->machine, r->elapsed_ns, add_recent_tube, &recent);

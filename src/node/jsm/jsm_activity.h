@@ -11,10 +11,14 @@
 
 /* The figures cover the current period and the one before it. */
 #define JSM_ACTIVITY_PERIOD_NS (300 * CB_NS_PER_S)
-/* Limits the tubes that are measured at once, to about 10 MiB. */
+/* Limits the tubes that are measured at once, to about 13 MiB. */
 #define JSM_ACTIVITY_TUBES_MAX 16384
 /* A polling worker's tube ends whenever it is empty. So many ended tubes keep their figures. */
 #define JSM_ACTIVITY_ENDED_MAX 256
+/* A job with this many reserves may be in a loop. */
+#define JSM_LOOP_RESERVES 10
+/* Continues enum cb_throttle: the tube's groups hold back all of its ready jobs. */
+#define JSM_THROTTLE_GROUP 16
 
 enum jsm_duration { JSM_WAITED, JSM_RAN, JSM_DURATION_END };
 enum { JSM_P50, JSM_P95, JSM_P99, JSM_PERCENTILE_END };
@@ -24,6 +28,20 @@ struct jsm_activity_view {
     uint64_t runs, failures; /* reservations that ended, and failed attempts */
     uint64_t percentiles_ns[JSM_DURATION_END][JSM_PERCENTILE_END]; /* estimates; 0: unknown */
     uint64_t total_runs, total_failures; /* since this member began to measure the tube */
+    struct jsm_minute_view {
+        uint32_t runs, failures;
+        uint32_t max_pri; /* of those runs */
+        uint32_t earlier_s, earlier_ready;
+    } minute;
+};
+
+/* TubeRow and TubeFlow in proto/jobs.proto describe these. */
+struct jsm_flow_view {
+    uint64_t open_ns;              /* meaningless while the tube has no job for a reserve */
+    uint64_t quiet_ns, refused_ns; /* since the last run and refused put, or JSM_NEVER */
+    uint64_t repeated_job;         /* the last one that began yet another run; it may be gone */
+    uint32_t recent_throttle;
+    bool is_worker_active;
 };
 
 /* Reads the figures of the tube at `place`, as of `elapsed_ns` after the last entry. */
@@ -31,6 +49,9 @@ void jsm_read_activity(const struct jsm *m,
                        uint32_t place,
                        uint64_t elapsed_ns,
                        struct jsm_activity_view *out);
+struct jsm_flow_view jsm_read_flow(const struct jsm *m, uint32_t place, uint64_t elapsed_ns);
+/* Returns true if a cap of the tube or of its namespace would refuse any further job. */
+bool jsm_read_is_at_cap(const struct jsm *m, uint32_t place);
 typedef void (*jsm_recent_tube_fn)(void *data,
                                    struct cb_span name,
                                    const struct jsm_activity_view *figures);

@@ -1,5 +1,6 @@
 /* One log entry: first what is due at its stamp, then its items, then leftover work. */
 #include "node/jsm/apply/apply.h"
+#include "node/jsm/features/activity.h"
 #include "node/jsm/features/capacity.h"
 #include "node/jsm/features/expiry.h"
 #include "node/jsm/records/records.h"
@@ -178,6 +179,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
     begin_entry(m, index, entry);
     if (entry->n_items > 0 && entry->items[0].kind == JSM_ITEM_RESUME) {
         resume_all(m); /* before the timers, or a TTR could end during the failover */
+        m->activities->elected_ns = m->now_ns;
     }
     run_due_work(m);
     uint32_t n_opens = 0;

@@ -2,6 +2,10 @@
 
 /* A rate over a shorter time would mostly be chance. */
 #define WINDOW_MIN_NS (10 * CB_NS_PER_S)
+/* A limit or a worker counts for this long, so that a poll's interval makes no difference. */
+#define RECENT_S 30
+/* After an outage, workers get this long to connect again. */
+#define RECONNECT_NS (15 * CB_NS_PER_S)
 
 static const struct jsm_period empty = {.of = {{.min_ns = UINT64_MAX}, {.min_ns = UINT64_MAX}}};
 
@@ -63,6 +67,7 @@ void jsm_activity_tube_begins(struct jsm_tube *t)
         if (a != NULL) {
             cb_list_remove(&a->link);
             attach(a, t);
+            t->last_run_ns = a->ended_run_ns;
         }
     }
 }
@@ -76,6 +81,7 @@ void jsm_activity_tube_ends(struct jsm_tube *t)
     }
     t->activity = NULL;
     all->n_live--;
+    a->ended_run_ns = t->last_run_ns;
     a->name_hash = cb_hash(t->name, t->name_len);
     forget_ended(t->machine, a->name_hash);
     cb_list_remove(&a->link);
@@ -135,6 +141,17 @@ static inline struct jsm_period *current_period(struct jsm_tube *t)
         start_period(t->machine, t->activity);
     }
     return t->activity != NULL ? &t->activity->current : NULL;
+}
+
+/* The tube must be measured. */
+static struct jsm_slice *current_slice(const struct jsm_tube *t)
+{
+    uint32_t now_s = (uint32_t)(t->machine->now_ns / CB_NS_PER_S);
+    struct jsm_slice *s = &t->activity->slices[now_s / JSM_SLICE_S % JSM_SLICES];
+    if (now_s - s->first_s >= JSM_SLICE_S) {
+        *s = (struct jsm_slice){.first_s = now_s, .ready = (uint32_t)t->n_ready};
+    }
+    return s;
 }
 
 static void add_duration(struct jsm_tube *t, enum jsm_duration kind, uint64_t ns)
@@ -197,6 +214,16 @@ void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns)
     if (j->reserves == 1) {
         add_duration(j->tube, JSM_WAITED, cb_excess(jsm_job_age_ns(j), due_age_ns));
     }
+    struct jsm_activity *a = j->tube->activity;
+    j->tube->last_run_ns = j->tube->machine->now_ns;
+    if (a != NULL) {
+        a->worker_session = j->holder->session->id;
+        a->worker_conn = j->holder->number;
+        /* Releases with a delay are how workers wait for something, so they make no loop. */
+        if (j->reserves >= JSM_LOOP_RESERVES + (j->delay > 0 ? (uint64_t)j->releases : 0)) {
+            a->repeated_job = j->id;
+        }
+    }
 }
 
 /* The deadline tells when it was reserved or last touched, so a job needs no further stamp. */
@@ -214,6 +241,12 @@ void jsm_activity_touch(struct jsm_job *j)
 void jsm_activity_run_ends(const struct jsm_job *j)
 {
     add_duration(j->tube, JSM_RAN, jsm_activity_running_ns(j));
+    j->tube->last_run_ns = j->tube->machine->now_ns;
+    if (j->tube->activity != NULL) {
+        struct jsm_slice *s = current_slice(j->tube);
+        s->runs++;
+        s->max_pri = (uint32_t)cb_max(s->max_pri, j->pri);
+    }
 }
 
 void jsm_activity_add_failure(struct jsm_tube *t)
@@ -222,6 +255,7 @@ void jsm_activity_add_failure(struct jsm_tube *t)
     t->machine->activities->failures++;
     if (p != NULL) {
         p->failures++;
+        current_slice(t)->failures++;
     }
 }
 
@@ -262,6 +296,25 @@ static void estimate(const struct jsm_durations *a,
     }
 }
 
+/* The oldest slice counts with the share that is still inside the minute. */
+static struct jsm_minute_view view_minute(const struct jsm_activity *a, uint32_t now_s)
+{
+    struct jsm_minute_view v = {0};
+    for (const struct jsm_slice *s = a->slices; s < a->slices + JSM_SLICES; s++) {
+        uint32_t age_s = now_s - s->first_s;
+        uint64_t inside_s =
+            cb_min(cb_excess(60 + JSM_SLICE_S - s->first_s % JSM_SLICE_S, age_s + 1), JSM_SLICE_S);
+        v.runs += (uint32_t)((s->runs * inside_s + JSM_SLICE_S / 2) / JSM_SLICE_S);
+        v.failures += (uint32_t)((s->failures * inside_s + JSM_SLICE_S / 2) / JSM_SLICE_S);
+        v.max_pri = (uint32_t)cb_max(v.max_pri, inside_s > 0 ? s->max_pri : 0);
+        if (s->runs > 0 && age_s < 60 && age_s > v.earlier_s) {
+            v.earlier_s = age_s;
+            v.earlier_ready = s->ready;
+        }
+    }
+    return v;
+}
+
 static void view(const struct jsm_activity *a, uint64_t now_ns, struct jsm_activity_view *out)
 {
     *out = (struct jsm_activity_view){0};
@@ -280,6 +333,7 @@ static void view(const struct jsm_activity *a, uint64_t now_ns, struct jsm_activ
     out->window_ns = cb_max(now_ns - cb_max(start_ns, a->since_ns), WINDOW_MIN_NS);
     out->runs = runs + count_of(&previous->of[JSM_RAN]);
     out->failures = a->current.failures + previous->failures;
+    out->minute = view_minute(a, (uint32_t)(now_ns / CB_NS_PER_S));
     for (size_t kind = 0; kind < JSM_DURATION_END; kind++) {
         estimate(&a->current.of[kind], &previous->of[kind], out->percentiles_ns[kind]);
     }
@@ -292,6 +346,33 @@ void jsm_read_activity(const struct jsm *m,
 {
     CB_ASSERT(place < m->n_tubes);
     view(m->tubes[place]->activity, m->now_ns + elapsed_ns, out);
+}
+
+static bool is_worker_active(const struct jsm *m, const struct jsm_activity *a, uint64_t now_ns)
+{
+    const struct jsm_session *s = a != NULL ? jsm_session_get(m, a->worker_session) : NULL;
+    const struct jsm_conn *c = s != NULL ? jsm_conn_get(s, a->worker_conn) : NULL;
+    return c != NULL &&
+           (c->held.len > 0 || (uint32_t)(now_ns / CB_NS_PER_S - c->served[0]) < RECENT_S);
+}
+
+struct jsm_flow_view jsm_read_flow(const struct jsm *m, uint32_t place, uint64_t elapsed_ns)
+{
+    CB_ASSERT(place < m->n_tubes);
+    const struct jsm_tube *t = m->tubes[place];
+    uint64_t now_ns = m->now_ns + elapsed_ns;
+    uint64_t open_ns = now_ns - t->last_closed_ns;
+    uint64_t led_ns = now_ns - m->activities->elected_ns;
+    /* A job that was loaded as reserved began its run before this node started. */
+    uint64_t unseen_ns = t->n_reserved > 0 ? led_ns : JSM_NEVER;
+    return (struct jsm_flow_view){
+        .open_ns = led_ns < RECONNECT_NS ? cb_min(open_ns, led_ns) : open_ns,
+        .quiet_ns = t->last_run_ns != 0 ? now_ns - t->last_run_ns : unseen_ns,
+        .refused_ns = t->last_refusal_ns != 0 ? now_ns - t->last_refusal_ns : JSM_NEVER,
+        .repeated_job = t->activity != NULL ? t->activity->repeated_job : 0,
+        .recent_throttle = open_ns < RECENT_S * CB_NS_PER_S ? t->last_throttle : 0,
+        .is_worker_active = t->n_ready > 0 && is_worker_active(m, t->activity, now_ns),
+    };
 }
 
 void jsm_list_recent_tubes(const struct jsm *m,

@@ -19,11 +19,24 @@ struct jsm_period {
     uint64_t failures;
 };
 
+#define JSM_SLICE_S 10
+#define JSM_SLICES (60 / JSM_SLICE_S + 1)
+
+/* A part of the last minute. */
+struct jsm_slice {
+    uint32_t first_s, ready; /* the time of its first event, and the ready jobs then */
+    uint32_t runs, failures, max_pri;
+};
+
 struct jsm_activity {
     uint64_t until_ns; /* the end of `current` */
     struct jsm_period current, previous;
     uint64_t since_ns;
     uint64_t earlier_runs, earlier_failures; /* before `current` */
+    struct jsm_slice slices[JSM_SLICES];     /* a ring */
+    uint64_t worker_session, worker_conn;    /* of the last run */
+    uint64_t repeated_job;
+    uint64_t ended_run_ns; /* the `last_run_ns` of the tube that has ended */
     struct cb_list link;
     struct jsm_tube *tube; /* while it is live */
     uint64_t name_hash;    /* after that */
@@ -38,6 +51,7 @@ struct jsm_activities {
     struct cb_list ended; /* by the end of their tube */
     struct cb_map ended_by_name;
     uint64_t failures;
+    uint64_t elected_ns; /* the current leader's first entry */
 };
 
 void jsm_activities_init(struct jsm *m);
@@ -60,5 +74,12 @@ uint64_t jsm_activity_running_ns(const struct jsm_job *j);
 void jsm_activity_add_failure(struct jsm_tube *t);
 /* A framework has put a job whose body reports a failure. */
 void jsm_activity_add_reported_failure(struct jsm_tube *t, enum cb_condition condition);
+
+/* The tube had no job for a reserve until now. `throttle` is the limit that caused that, or 0. */
+static inline void jsm_activity_was_closed(struct jsm_tube *t, unsigned throttle)
+{
+    t->last_closed_ns = t->machine->now_ns;
+    t->last_throttle = (uint8_t)throttle;
+}
 
 #endif

@@ -4,6 +4,7 @@
 #include "common/base/cb_namespace.h"
 #include "node/jsm/features/namespace.h"
 #include "node/jsm/features/policy.h"
+#include "node/jsm/jsm_activity.h"
 
 void jsm_capacity_init(struct jsm *m)
 {
@@ -102,6 +103,7 @@ bool jsm_admit_put(struct jsm_put *p, uint64_t jobs, uint64_t bytes)
         } else {
             p->tube->ns->puts_refused++;
         }
+        p->tube->last_refusal_ns = m->now_ns;
     }
     jsm_reply(p->conn, p->request, JSM_OUT_OF_MEMORY);
     return false;
@@ -157,6 +159,12 @@ struct cb_reply jsm_caps_set(struct jsm *m, const struct cb_command *cmd)
 bool jsm_is_within_capacity(const struct jsm *m, uint64_t body_len)
 {
     return is_within(m, 1, body_len);
+}
+
+bool jsm_read_is_at_cap(const struct jsm *m, uint32_t place)
+{
+    const struct jsm_tube *t = m->tubes[place];
+    return exceeded_cap(t, 1, 1) != NULL || (t->ns != NULL && !fits_namespace(t->ns, 1, 1));
 }
 
 struct jsm_capacity jsm_capacity_now(const struct jsm *m)

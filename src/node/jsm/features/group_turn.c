@@ -3,6 +3,7 @@
  * Each group offers one job. The most urgent priority wins, then the group whose workers hold the
  * fewest jobs, and then the one that has waited longest: since its last turn, or since that job's
  * put if that was later. Without turns, only the priority and the put count. */
+#include "node/jsm/features/activity.h"
 #include "node/jsm/features/group.h"
 
 struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t)
@@ -124,6 +125,9 @@ void jsm_group_rank(struct jsm_group *g)
         set_in_heap(&groups->by_rank, &g->by_rank, belongs);
     }
     if (has_new_offer) {
+        if (groups->by_offer.len + g->tube->ready.len == 0) {
+            jsm_activity_was_closed(g->tube, g->tube->n_ready > 1 ? JSM_THROTTLE_GROUP : 0);
+        }
         g->offer_id = offer_id;
         set_in_heap(&groups->by_offer, &g->by_offer, offer != NULL);
     }

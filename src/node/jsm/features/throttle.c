@@ -1,5 +1,6 @@
 #include "node/jsm/features/throttle.h"
 
+#include "node/jsm/features/activity.h"
 #include "node/jsm/features/policy.h"
 
 #define BUCKETS_PER_PERIOD (JSM_RATE_BUCKETS - 2)
@@ -22,6 +23,13 @@ enum cb_throttle jsm_throttle_of(const struct jsm_tube *t)
         return CB_THROTTLE_CONCURRENCY;
     }
     return reached_rate(t) != NULL ? CB_THROTTLE_RATE : CB_THROTTLE_NONE;
+}
+
+void jsm_throttle_may_end(struct jsm_tube *t)
+{
+    if (t->policy != NULL && jsm_throttle_of(t) != CB_THROTTLE_NONE) {
+        jsm_activity_was_closed(t, jsm_throttle_of(t));
+    }
 }
 
 /* ---- recent grants ---- */
@@ -86,6 +94,9 @@ void jsm_throttle_count_grant(struct jsm_tube *t)
 
 void jsm_throttle_shorten(struct jsm_tube *t)
 {
+    if (t->rate != NULL) {
+        jsm_activity_was_closed(t, 0); /* the old rate may have been reached */
+    }
     const struct cb_policy_value *rate = cb_policy_get(t->policy, CB_POLICY_RATE);
     if (rate == NULL || t->rate == NULL || !jsm_has(t->machine, JSM_RULE_SHORTEN_RATE)) {
         return;
@@ -105,6 +116,7 @@ void jsm_throttle_shorten(struct jsm_tube *t)
 static void free_buckets(struct jsm_rate *r, uint32_t n)
 {
     struct jsm_tube *t = r->tube;
+    jsm_throttle_may_end(t);
     for (uint32_t i = 0; i < n; i++) {
         r->sum -= r->buckets[i].count;
     }

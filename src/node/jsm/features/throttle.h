@@ -28,6 +28,8 @@ void jsm_throttle_init(struct jsm *m);
 void jsm_throttle_fini(struct jsm *m);
 void jsm_throttle_tube_fini(struct jsm_tube *t);
 enum cb_throttle jsm_throttle_of(const struct jsm_tube *t);
+/* To be called before a change that can take the tube below a limit. */
+void jsm_throttle_may_end(struct jsm_tube *t);
 /* To be called after a job of the tube was reserved. */
 void jsm_throttle_count_grant(struct jsm_tube *t);
 /* Frees earlier grants within one period of the tube's present rate, which may be shorter. */

@@ -176,6 +176,7 @@ void jsm_on_tube_clients_changed(const struct jsm_tube *t, int users, int watche
 void jsm_on_tube_resumed(struct jsm_tube *t)
 {
     t->is_pause_kept = false;
+    jsm_activity_was_closed(t, 0);
 }
 
 void jsm_on_groups_ended(struct jsm_tube *t)
@@ -413,6 +414,7 @@ void jsm_on_job_leaving(struct jsm_job *j)
 {
     if (j->stored_state == CB_STATE_RESERVED) {
         jsm_activity_run_ends(j);
+        jsm_throttle_may_end(j->tube);
     }
     jsm_expiry_remove(j);
     if (j->tube->policy != NULL && j->tube->waiters.len > 0) {
@@ -436,6 +438,10 @@ void jsm_on_job_entered(struct jsm_job *j, enum jsm_transition why)
 {
     if (why == JSM_BY_OPERATOR_BURY) {
         jsm_failure_record(j, CB_CAUSE_BURY);
+    }
+    if (j->tube->ready.len == 1 && j->tube->ready.nodes[0] == &j->node &&
+        (j->tube->groups == NULL || j->tube->groups->by_offer.len == 0)) {
+        jsm_activity_was_closed(j->tube, 0);
     }
     jsm_failure_index(j);
     if (j->extras != NULL) {
