@@ -119,6 +119,7 @@ static void open_channel(struct rpc_conn *c, int fd, enum rpc_conn_state state)
         rpc_int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
         rpc_int_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
         rpc_int_arg(GRPC_ARG_HTTP2_HPACK_TABLE_SIZE_DECODER, RPC_CURRENT_TABLE_SIZE),
+        rpc_int_arg(GRPC_ARG_TCP_MIN_READ_CHUNK_SIZE, RPC_READ_BYTES_MIN),
 #if !CB_GRPC_IS_1_51
         rpc_int_arg(RPC_ARG_PING_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
 #endif

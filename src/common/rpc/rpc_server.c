@@ -259,9 +259,7 @@ static grpc_server *create_server(bool has_fixed_window)
         rpc_int_arg(GRPC_ARG_HTTP2_BDP_PROBE, !has_fixed_window),
         /* A connection keeps its last read buffer, which would have up to 4 MiB. */
         rpc_int_arg(GRPC_ARG_TCP_MAX_READ_CHUNK_SIZE, RPC_BUFFER_BYTES),
-        /* It would also shrink to 256 bytes. A message that is read in two parts causes a window
-         * update that no cork holds, and so wakes the client once more. */
-        rpc_int_arg(GRPC_ARG_TCP_MIN_READ_CHUNK_SIZE, RPC_BUFFER_BYTES / 4),
+        rpc_int_arg(GRPC_ARG_TCP_MIN_READ_CHUNK_SIZE, RPC_READ_BYTES_MIN),
 #if !CB_GRPC_IS_1_51
         rpc_int_arg(RPC_ARG_PING_TIMEOUT_MS, 600000),
         /* gRPC would cancel part of a burst before `dispatch` can apply CB_RPC_CALLS_MAX. */

@@ -16,6 +16,9 @@
 #define RPC_HELD_CREDIT_MAX 16384
 /* Limits each buffer on a server's connection: gRPC's for reading, and TCP's of unsent bytes. */
 #define RPC_BUFFER_BYTES 65536
+/* After rpc_limit_read_buffers, gRPC would shrink a read buffer to 256 bytes. A message that is
+ * read in two parts causes a window update that no cork holds, and so wakes the peer once more. */
+#define RPC_READ_BYTES_MIN (RPC_BUFFER_BYTES / 4)
 
 struct rpc_tcp_info {
     bool is_connected;
