@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Prints the jobs of a backup as lines of JSON, bodies in base64.  usage: read_backup.py < FILE
 
-Formats 1 to 5. Numbers are little-endian, times are nanoseconds since 1970.
+Formats 1 to 6. Numbers are little-endian, times are nanoseconds since 1970.
 
     file    "CBBACKUP", u32 version, parts: first the head, then those with jobs, last an empty one
     part    u32 packed length, u32 plain length, a zlib stream,
             u32 CRC-32 of the file up to here, without the earlier checksums
-    head    u64 cluster, log index, time, next job id; for each paused tube: u64 until, u8 length, name
+    head    u64 cluster, log index, time, next job id; for each paused tube: u64 until, u8 length, name;
+            for each paused group: u64 until, u8 0, u8 length, group, u8 length, tube
     job     FIELDS, u8 length of the tube, u32 length of the body, tube, body
     note    u64 0, u8 kind, u32 length, bytes. Kind 1: the extras of the next job, such as its failed attempts
             (cb_extras.h). Kind 2: the tube policies (cb_policy.h), after the last job. Kind 3: the schedules
@@ -14,7 +15,8 @@ Formats 1 to 5. Numbers are little-endian, times are nanoseconds since 1970.
             after the schedules and in that part
 
 A file with notes has version 2, or 3 if a policy needs feature level 6, or 4 if it has schedules, or 5 if a
-note needs feature level 7. A pipe gets version 1, which is written before any note is known.
+note needs feature level 7, or 6 if a note or a pause needs feature level 8.
+A pipe gets version 1, which is written before any note is known.
 The checksums are always computed as if the version were 1. Notes are printed in base64.
 
 Ids rise. `due_ns` is for delayed jobs; buried ones are kicked in the order of `rank`.
@@ -34,8 +36,8 @@ STATES = {1: "ready", 2: "delayed", 3: "reserved", 4: "buried"}
 
 
 def parts(file):
-    if file.read(12) not in [b"CBBACKUP%c\0\0\0" % version for version in (1, 2, 3, 4, 5)]:
-        sys.exit("this is no backup of format 1 to 5")
+    if file.read(12) not in [b"CBBACKUP%c\0\0\0" % version for version in (1, 2, 3, 4, 5, 6)]:
+        sys.exit("this is no backup of format 1 to 6")
     crc, plain = zlib.crc32(MAGIC), None
     while plain != b"":
         lengths = file.read(8)

@@ -10,19 +10,22 @@
 #include "common/base/cb_assert.h"
 #include "support/jsm_driver.h"
 
-enum { JOBS = 1000000, MEASURED = 200000, BATCH = 1000, ROUNDS = 5 };
+enum { JOBS = 1000000, MEASURED = 200000, BATCH = 1000, ROUNDS = 5, DAY_S = 86400 };
 
 static const struct shape {
     const char *name;
     unsigned groups; /* 0: no policy */
     unsigned blocked_jobs;
     bool is_ordered;
+    unsigned closed_groups; /* which the blocked jobs are in; 0: one, whose first job is buried */
 } shapes[] = {
-    {"plain", 0, 0, false},
-    {"one group", 1, 0, false},
-    {"100,000 groups", 100000, 0, false},
-    {"100,000 ordered groups", 100000, 0, true},
-    {"behind one blocked group", BATCH, JOBS, true},
+    {.name = "plain"},
+    {"one group", .groups = 1},
+    {"ten groups", .groups = 10},
+    {"100,000 groups", .groups = 100000},
+    {"100,000 ordered groups", 100000, .is_ordered = true},
+    {"behind one blocked group", BATCH, JOBS, .is_ordered = true},
+    {"ten beside 100,000 closed", 10, JOBS, .closed_groups = 100000},
 };
 
 enum { SHAPES = sizeof(shapes) / sizeof(shapes[0]) };
@@ -44,6 +47,14 @@ static uint64_t lap_ns(void)
     return ns;
 }
 
+static unsigned group_of(const struct shape *s, unsigned job)
+{
+    if (job < s->blocked_jobs) {
+        return s->closed_groups > 0 ? s->groups + 1 + job % s->closed_groups : 0;
+    }
+    return s->groups > 0 ? 1 + job % s->groups : 0;
+}
+
 static void fill(const struct shape *s)
 {
     static char bodies[2 * JSM_DRIVER_ITEMS][24];
@@ -52,18 +63,25 @@ static void fill(const struct shape *s)
     p.values[CB_POLICY_GROUP] =
         (struct cb_policy_value){.is_set = s->groups > 0, .n = 1, .text = cb_span_str("g")};
     p.values[CB_POLICY_ORDERED] = (struct cb_policy_value){.is_set = s->is_ordered, .n = 1};
+    p.values[CB_POLICY_GROUP_BACKOFF] =
+        (struct cb_policy_value){.is_set = s->closed_groups > 0, .n = DAY_S};
     cb_policy_encode(&set, &p);
     jsm_driver_set_policies(&driver, cb_buf_span(&set));
     cb_buf_fini(&set);
     for (unsigned i = 0; i < JOBS + MEASURED; i++) {
         char *body = bodies[i % (2 * JSM_DRIVER_ITEMS)];
-        (void)snprintf(body, sizeof(bodies[0]), "{\"g\":%u}",
-                       i < s->blocked_jobs || s->groups == 0 ? 0 : 1 + i % s->groups);
+        (void)snprintf(body, sizeof(bodies[0]), "{\"g\":%u}", group_of(s, i));
         jsm_driver_request(&driver, 0,
                            (struct cb_command){
                                .conn = 1, .op = CB_OP_PUT, .ttr = 3600, .body = cb_span_str(body)});
     }
-    if (s->blocked_jobs > 0) {
+    for (unsigned id = 1; id <= s->closed_groups; id++) {
+        send_op(CB_OP_RESERVE_JOB, id);
+        jsm_driver_request(
+            &driver, 0,
+            (struct cb_command){.conn = 1, .op = CB_OP_RELEASE, .id = id, .delay = DAY_S});
+    }
+    if (s->blocked_jobs > 0 && s->closed_groups == 0) {
         send_op(CB_OP_RESERVE, 0);
         send_op(CB_OP_BURY, 1);
     }

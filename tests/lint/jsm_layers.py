@@ -37,7 +37,7 @@ SHARED = {"policy", "extras", "activity"}
 USES = {
     "capacity": {"namespace": "a namespace has caps, and shares the table of tubes"},
     "event": {
-        "failure": "a dead letter is kept with its origin",
+        "failure": "a dead letter is kept with its origin, and another connection may send a run's error",
         "group": "an event names the job's group",
         "namespace": "an event names the job's namespace",
     },
@@ -46,10 +46,20 @@ USES = {
         "group": "a job does not expire while its group is stalled",
         "retry": "an expired job can become a dead letter",
     },
+    "gate": {
+        "group": "a closed gate holds back its group's jobs",
+        "namespace": "the largest one loses a gate, and they share the table of pauses",
+        "pause": "a group's pause keeps its tube, as a tube's pause does",
+    },
     "group": {"failure": "the cause of a delay shows that a job waits for its worker"},
     "namespace": {"failure": "a dead letter counts toward its origin"},
+    "operator": {"unique": "a delete must not take the work of a put that has matched the job"},
     "pause": {"capacity": "a pause can create a tube"},
-    "restore": {"capacity": "a full cluster refuses a restored job", "pause": "a restored pause keeps its tube"},
+    "restore": {
+        "capacity": "a full cluster refuses a restored job",
+        "gate": "a backup has the pauses of groups",
+        "pause": "a restored pause keeps its tube",
+    },
     "retry": {
         "capacity": "a redrive can create a tube",
         "failure": "a dead letter stores its origin and cause, and a redrive clears them",
@@ -94,8 +104,8 @@ def check_file(folder, name, text):
             found.append(f"{where}: the core may not include {header}")
         elif other not in ("", folder) and other not in MAY_SEE[folder]:
             found.append(f"{where}: {folder or 'the interface'} may not see {other}/{header}")
-        elif folder == "seam" and other == "features" and name != "seam.c":
-            found.append(f"{where}: only seam.c may include a feature")
+        elif folder == "seam" and other == "features" and not name.endswith(".c"):
+            found.append(f"{where}: only the sources of the seam may include a feature")
     if STATE_CHANGE.search(text) and f"{folder}/{name}" not in MAY_CHANGE_STATE:
         found.append(f"{where}: only queue/job.c may change a job's state")
     if folder and LEVEL.search(text):
@@ -145,7 +155,7 @@ BAD = [
     ("a feature's reads in the core", {TOP + "bulk/a.c": '#include "node/jsm/jsm_group.h"\n'}, "may not include"),
     ("a feature's field in the core", {TOP + "queue/a.c": "t->groups;\n"}, "the core uses the feature group"),
     ("a stored field in the core", {TOP + "queue/a.c": "t->is_namespace;\n"}, "the core uses the feature namespace"),
-    ("a feature in the seam's header", {TOP + "seam/seam.h": '#include "node/jsm/features/a.h"\n'}, "only seam.c"),
+    ("a feature in the seam's header", {TOP + "seam/seam.h": '#include "node/jsm/features/a.h"\n'}, "only the sources"),
     ("an unlisted header", {TOP + "features/a.c": '#include "node/jsm/features/retry.h"\n'}, "a uses retry"),
     ("an unlisted field", {TOP + "features/a_b.c": "t->groups;\n"}, "a uses group"),
     ("a row that is not needed", {TOP + "features/pause.c": "\n"}, "pause no longer uses capacity"),

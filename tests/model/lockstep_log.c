@@ -227,6 +227,7 @@ make_job_operation(struct cb_rng *rng, const struct model *m, enum cb_op op)
     q.count = percent(rng, 80) ? JSM_STATES_ALL : below(rng, 32);
     q.reserves = j->reserves + percent(rng, 10);
     q.kicks = j->kicks + percent(rng, 10);
+    q.position = op == CB_OP_JOB_DELETE_REVISION ? model_revision(j) - percent(rng, 20) : 0;
     return q;
 }
 
@@ -254,7 +255,7 @@ static struct cb_command make_operation(struct cb_rng *rng,
                                         enum cb_op op)
 {
     struct cb_command q = {.op = op, .token = m->n_sources + 1 - below(rng, 3)};
-    q.token -= op == CB_OP_LOAD_JOB || op == CB_OP_LOAD_PAUSE;
+    q.token -= op == CB_OP_LOAD_JOB || op == CB_OP_LOAD_PAUSE || op == CB_OP_LOAD_GROUP_PAUSE;
     const struct model_source *s = model_source(m, q.token);
     const struct cb_progress at = s != NULL ? s->progress : (struct cb_progress){0};
     if (op == CB_OP_RAISE_NEXT_ID || op == CB_OP_LOAD_BEGIN) {
@@ -280,6 +281,12 @@ static struct cb_command make_operation(struct cb_rng *rng,
         struct cb_buf bytes = CB_BUF_NULL;
         cb_extras_put(&bytes, percent(rng, 50) ? &x : &(struct cb_extras){0}, JSM_LEVEL_MAX);
         q.extras = keep(&bytes);
+    }
+    if (op == CB_OP_GROUP_PAUSE || op == CB_OP_LOAD_GROUP_PAUSE) {
+        q.body = cb_span(&"123"[below(rng, 3)], 1);
+    }
+    if (op == CB_OP_GROUP_PAUSE) {
+        q.token = q.position = 0;
     }
     if (op == CB_OP_LOAD_JOB || op == CB_OP_LOAD_BEGIN) {
         q.note = cb_span(bodies + below(rng, 20), below(rng, 3));
@@ -398,7 +405,8 @@ static struct cb_command make_command(struct cb_rng *rng,
     if (q.op == CB_OP_SCHEDULES_SET || q.op == CB_OP_SCHEDULE_STEP) {
         return make_schedule_operation(rng, p, m, q.op);
     }
-    if (q.op == CB_OP_JOB_DELETE || q.op == CB_OP_JOB_BURY || q.op == CB_OP_JOB_KICK) {
+    if (q.op == CB_OP_JOB_DELETE || q.op == CB_OP_JOB_BURY || q.op == CB_OP_JOB_KICK ||
+        q.op == CB_OP_JOB_DELETE_REVISION) {
         return make_job_operation(rng, m, q.op);
     }
     if (cb_op_specs[q.op].role == CB_ROLE_OPERATOR) {
@@ -465,7 +473,7 @@ make_error(struct cb_rng *rng, const struct lockstep_profile *p, const struct mo
     uint64_t session = is_holder ? j->holder->session->id : pick_session(rng, m);
     struct cb_command q = {.op = CB_OP_JOB_ERROR};
     q.conn = is_holder ? j->holder->number : pick_conn(rng, p, m, session);
-    q.id = is_holder ? j->id : 1 + below(rng, m->last_id + 1);
+    q.id = is_holder || (j != NULL && percent(rng, 70)) ? j->id : 1 + below(rng, m->last_id + 1);
     q.body = cb_span(bodies, percent(rng, 10) ? 0 : below(rng, sizeof bodies));
     return (struct jsm_item){
         .kind = JSM_ITEM_REQUEST, .session = session, .number = LOCKSTEP_NEXT, .command = q};
@@ -663,37 +671,4 @@ void lockstep_generate(struct lockstep_log *log,
     e.entry.items = e.numbered;
     log->entries = cb_realloc(log->entries, (log->n + 1) * sizeof *log->entries);
     log->entries[log->n++] = e;
-}
-
-void lockstep_number(struct lockstep_entry *e, const struct model *m)
-{
-    for (uint32_t i = 0; i < e->entry.n_items; i++) {
-        e->numbered[i] = e->items[i];
-    }
-    for (uint32_t i = 0; i < e->entry.n_items; i++) {
-        struct jsm_item *it = &e->numbered[i];
-        if (it->kind != JSM_ITEM_REQUEST || it->number != LOCKSTEP_NEXT) {
-            continue;
-        }
-        const struct model_session *s = model_session(m, it->session);
-        it->number = s == NULL ? 1 : s->last_request + 1;
-        for (uint32_t k = i + 1; k < e->entry.n_items; k++) {
-            struct jsm_item *next = &e->numbered[k];
-            if (next->kind == JSM_ITEM_REQUEST && next->session == it->session &&
-                next->number == LOCKSTEP_NEXT) {
-                next->number = it->number + 1;
-                it = next;
-            }
-        }
-    }
-}
-
-void lockstep_log_fini(struct lockstep_log *log)
-{
-    for (uint32_t i = 0; i < log->n; i++) {
-        cb_free(log->entries[i].items);
-        cb_free(log->entries[i].numbered);
-    }
-    cb_free(log->entries);
-    *log = (struct lockstep_log){NULL, 0};
 }

@@ -47,15 +47,6 @@ make_value(struct cb_rng *rng, enum cb_policy_key key, struct cb_span tube)
     return cb_rng_chance(rng, 1, 8) ? (struct cb_policy_value){.is_set = true} : v;
 }
 
-/* Leaves `rng` as it is, so that a seed has the same other keys with and without this one. */
-static struct cb_policy_value make_keep(const struct cb_rng *rng)
-{
-    struct cb_rng own = *rng;
-    cb_rng_init(&own, cb_rng_u64(&own));
-    return cb_rng_chance(&own, 1, 2) ? make_value(&own, CB_POLICY_KEEP, CB_SPAN_NULL)
-                                     : (struct cb_policy_value){0};
-}
-
 void lockstep_policies(struct cb_rng *rng,
                        const struct cb_span *tubes,
                        uint32_t n_tubes,
@@ -70,15 +61,12 @@ void lockstep_policies(struct cb_rng *rng,
         struct cb_policy p = {.pattern = is_prefix ? cb_span_str(prefixes[cb_rng_below(rng, 5)])
                                                    : tubes[cb_rng_below(rng, n_tubes)]};
         uint32_t keys_in_six = cb_rng_chance(rng, 1, 3) ? 5 : 2; /* some show how keys interact */
-        for (unsigned key = 0; key < CB_POLICY_KEEP; key++) {
+        for (unsigned key = 0; key < CB_POLICY_KEY_END; key++) {
             bool is_known = cb_policy_specs[key].level <= level || cb_rng_chance(rng, 1, 20);
             if (is_known && cb_rng_chance(rng, keys_in_six, 6)) {
                 p.values[key] =
                     make_value(rng, (enum cb_policy_key)key, tubes[cb_rng_below(rng, n_tubes)]);
             }
-        }
-        if (cb_policy_specs[CB_POLICY_KEEP].level <= level) {
-            p.values[CB_POLICY_KEEP] = make_keep(rng);
         }
         bool is_new = true;
         for (uint32_t i = 0; i < n; i++) {

@@ -27,8 +27,8 @@
                 [CB_OP_POLICIES_SET] = 2, [CB_OP_REDRIVE] = 4, [CB_OP_DELETE_HERE] = 3,            \
                 [CB_OP_DELETE_HERE_IF] = 3, [CB_OP_SCHEDULES_SET] = 2, [CB_OP_SCHEDULE_STEP] = 12, \
                 [CB_OP_JOB_DELETE] = 1, [CB_OP_JOB_BURY] = 1, [CB_OP_JOB_KICK] = 2,                \
-                [CB_OP_RESERVE_AGAIN] = 2,                                                         \
-                NAMESPACES}
+                [CB_OP_RESERVE_AGAIN] = 2, [CB_OP_GROUP_PAUSE] = 3, [CB_OP_LOAD_GROUP_PAUSE] = 1,  \
+                [CB_OP_JOB_DELETE_REVISION] = 1, NAMESPACES}
 
 const struct lockstep_profile lockstep_profiles[] = {
     {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},
@@ -88,7 +88,9 @@ const struct lockstep_profile lockstep_profiles[] = {
                  [CB_OP_RESERVE_AHEAD] = 20, [CB_OP_RESERVE_JOB] = 12, [CB_OP_DELETE] = 10,
                  [CB_OP_RELEASE] = 8, [CB_OP_BURY_IF] = 40, [CB_OP_KICK_IF] = 8,
                  [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 10, [CB_OP_POLICIES_SET] = 2,
-                 [CB_OP_REDRIVE] = 4, [CB_OP_CONN_DROP] = 3, [CB_OP_JOB_KICK] = 2, NAMESPACES}},
+                 [CB_OP_REDRIVE] = 4, [CB_OP_CONN_DROP] = 3, [CB_OP_JOB_KICK] = 2,
+                 [CB_OP_GROUP_PAUSE] = 2, NAMESPACES}},
+    {"groups in many tubes", 2, 6, 6, 20, 60, 4, 9, 8, 3, 0, 50, POLICIES, .has_groups = true},
 };
 /* clang-format on */
 

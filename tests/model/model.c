@@ -2,6 +2,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "model/model_gate.h"
 #include "model/model_group.h"
 #include "model/model_schedule.h"
 #include "model/model_work.h"
@@ -132,7 +133,17 @@ static void session_ack(struct model *m, struct model_session *s, uint64_t numbe
 
 /* ---- time ---- */
 
-enum event_kind { REFILL, PAUSE_END, STANDBY_END, DELAY_END, TTR_END, DEADLINE_NEAR, WAIT_END };
+enum event_kind {
+    REFILL,
+    GATE_REFILL,
+    GATE_END,
+    PAUSE_END,
+    STANDBY_END,
+    DELAY_END,
+    TTR_END,
+    DEADLINE_NEAR,
+    WAIT_END
+};
 
 struct event {
     uint64_t at;
@@ -152,6 +163,11 @@ static void earlier(struct event *first, uint64_t at, enum event_kind kind, uint
 static struct event next_event(const struct model *m, uint32_t allowance)
 {
     struct event e = {.at = JSM_NEVER};
+    for (uint32_t i = 0; i < m->n_gates; i++) {
+        struct model_gate *g = m->gates[i];
+        earlier(&e, model_gate_refill_time(m, g), GATE_REFILL, g->tube->number, g);
+        earlier(&e, model_gate_end_time(g), GATE_END, i, g);
+    }
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         if (m->tubes[i]->n_buckets > 0) {
             earlier(&e, m->tubes[i]->buckets[0].until, REFILL, m->tubes[i]->number, m->tubes[i]);
@@ -194,6 +210,12 @@ static void happen(struct model *m, struct event e)
     switch (e.kind) {
     case REFILL:
         model_refill(m, t);
+        break;
+    case GATE_REFILL:
+        model_gate_refill(m, e.what);
+        break;
+    case GATE_END:
+        model_gate_end(m, e.what);
         break;
     case PAUSE_END:
         t->pause = 0;
@@ -248,7 +270,7 @@ static void run_due(struct model *m)
         }
         m->steps--;
         happen(m, e);
-        model_serve_gates(m);
+        model_serve_opened(m);
     }
 }
 
@@ -338,12 +360,13 @@ void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry)
     model_go_on(m);
     for (uint32_t i = 0; i < entry->n_items; i++) {
         item(m, index, &entry->items[i]);
-        model_serve_gates(m);
+        model_serve_opened(m);
     }
-    model_serve_gates(m);
+    model_serve_opened(m);
+    model_gates_forget_some(m);
     model_groups_catch_up(m);
     model_settle_some(m);
-    model_serve_gates(m);
+    model_serve_opened(m);
     model_purge_windows(m);
     model_forget_idle_tubes(m);
 }
@@ -369,6 +392,7 @@ void model_destroy(struct model *m)
     while (m->n_jobs > 0) {
         model_delete_job(m, m->jobs[0]);
     }
+    model_gates_fini(m);
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         cb_free(m->tubes[i]->name.ptr);
         cb_free(m->tubes[i]->buckets);

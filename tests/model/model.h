@@ -51,6 +51,7 @@
 #ifndef CB_TESTS_MODEL_MODEL_H
 #define CB_TESTS_MODEL_MODEL_H
 
+#include "common/base/cb_group.h"
 #include "common/base/cb_rng.h"
 #include "node/jsm/jsm.h"
 #include "node/jsm/jsm_namespace.h"
@@ -122,6 +123,7 @@ struct model_tube {
     uint32_t n_buckets;
     uint64_t bucket_opened;
     struct model_groups groups;
+    uint32_t n_gates;
 };
 
 struct model_job {
@@ -144,6 +146,11 @@ struct model_job {
     bool awaits_worker;  /* counts only while it is delayed */
     uint64_t body_order; /* under on-duplicate=update: of its put; else 0 */
     bool is_current;     /* that put was no retry by a worker */
+    uint32_t matches;    /* puts, from feature level 8 on */
+    bool has_error;
+    /* The model numbers versions differently, so whoever lists the job below level 8 sets these. */
+    uint64_t listed_revision, listed_order;
+    bool was_listed_unreserved;
     struct model_bytes origin;
     struct model_bytes key_path, key; /* `unique` at its put; key.ptr is NULL without one */
     struct model_bytes group;
@@ -249,6 +256,9 @@ struct model {
     uint64_t n_removed;                       /* jobs that a policy has deleted */
     uint64_t n_absorbed;                      /* puts that got INSERTED and no new job */
     uint64_t n_rates_forgotten;
+    struct model_gate **gates;
+    uint32_t n_gates;
+    uint64_t n_closings[CB_GATE_END], n_gates_forgotten;
     uint64_t n_capped; /* puts that the caps of a namespace have refused */
     uint64_t n_standbys_kept, n_standbys_run;
     uint64_t n_late_puts, n_awaited, n_retries_superseded;
@@ -297,6 +307,8 @@ struct model_session *model_session_named(const struct model *m, struct cb_span 
 struct model_conn *model_conn(const struct model *m, uint64_t session, uint64_t number);
 struct model_job *model_job(const struct model *m, uint64_t id);
 struct model_tube *model_tube(const struct model *m, struct cb_span name);
+/* Returns its revision from feature level 8 on. */
+uint64_t model_revision(const struct model_job *j);
 struct model_source *model_source(const struct model *m, uint64_t token);
 bool model_uses(const struct model_conn *c, const struct model_tube *t);
 bool model_watches(const struct model_conn *c, const struct model_tube *t);

@@ -4,6 +4,8 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
+#include "model/model_gate.h"
 #include "model/model_group.h"
 
 static void use(struct model *m, struct model_conn *c, struct cb_span name)
@@ -144,6 +146,7 @@ release(struct model *m, struct model_conn *c, uint64_t request, const struct cb
         j->delay = q->delay;
         j->releases++;
         model_end_run(m, j);
+        model_gate_back_off(m, j);
         model_give_back(m, j, CB_FAILURE_RELEASE, q->delay);
     }
 }
@@ -389,6 +392,15 @@ reserve_again(struct model *m, struct model_conn *c, uint64_t request, const str
     }
 }
 
+static void note_error(const struct model *m, const struct model_conn *c, struct model_job *j)
+{
+    if (m->level >= JSM_LEVEL_ALLOWANCE && j != NULL && j->state == CB_STATE_RESERVED &&
+        j->holder->session == c->session) {
+        struct cb_span ns = cb_namespace_of(model_span(c->used->name));
+        j->has_error |= j->holder == c || ns.len == 0 || model_is_in_namespace(j->tube, ns);
+    }
+}
+
 void model_conn_command(struct model *m,
                         struct model_session *s,
                         uint64_t request,
@@ -404,14 +416,15 @@ void model_conn_command(struct model *m,
         }
     }
     struct model_conn *c = model_conn(m, s->id, q->conn);
-    if (c == NULL || q->op == CB_OP_CONN_OPEN || q->op == CB_OP_PUT_RECEIVED ||
-        q->op == CB_OP_JOB_ERROR) {
+    if (c == NULL || q->op == CB_OP_CONN_OPEN || q->op == CB_OP_PUT_RECEIVED) {
         return;
     }
     if (q->op == CB_OP_CONN_HALF_CLOSE) {
         half_close(m, c);
     } else if (q->op == CB_OP_CONN_CLOSE || q->op == CB_OP_CONN_ABORT || q->op == CB_OP_CONN_DROP) {
         close_conn(m, c, q);
+    } else if (q->op == CB_OP_JOB_ERROR) {
+        note_error(m, c, model_job(m, q->id));
     } else if (q->op == CB_OP_RESERVE_AHEAD) {
         reserve_ahead(m, c, request, q->count);
     } else if (q->op == CB_OP_CONN_SET && !c->waiting) {

@@ -3,6 +3,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "model/model_gate.h"
 #include "model/model_work.h"
 
 struct rules {
@@ -279,7 +280,7 @@ first_to_run(const struct model *m, const struct model_tube *t, bool with_turns)
         struct model_job *j = m->jobs[i];
         if (j->tube == t && settled_state(j) == CB_STATE_READY &&
             (best == NULL || goes_before(j, best, rules, &h)) &&
-            is_runnable(m, j, rules, &stalled)) {
+            model_gate_cause(m, j) == CB_GATE_OPEN && is_runnable(m, j, rules, &stalled)) {
             best = j;
         }
     }
@@ -302,14 +303,17 @@ struct jsm_group_view model_view_group(const struct model *m, const struct model
 {
     const struct rules rules = rules_of(&m->policies, j->tube);
     const struct census c = group_of(m, j);
-    struct jsm_group_view v = {
-        .name = model_span(j->group), .jobs = c.jobs, .ready = c.ready, .reserved = c.reserved};
+    struct jsm_group_view v = {.name = model_span(j->group),
+                               .jobs = c.jobs,
+                               .ready = c.ready,
+                               .reserved = c.reserved,
+                               .gate = model_gate_cause(m, j)};
     if (c.first == NULL) {
         return v;
     }
     enum cb_state state = settled_state(c.first);
-    v.is_throttled = c.ready > 0 &&
-                     (!may_run(m, c.first, rules) || (rules.is_ordered && state != CB_STATE_READY));
+    v.is_throttled = c.ready > 0 && (v.gate != CB_GATE_OPEN || !may_run(m, c.first, rules) ||
+                                     (rules.is_ordered && state != CB_STATE_READY));
     if (rules.is_ordered && c.placed > 1 && (state != CB_STATE_READY || c.first->reserves > 0)) {
         v.blocker = c.first->id;
         v.blocker_state = state;
@@ -457,13 +461,24 @@ void model_groups_level_raised(struct model *m)
     }
 }
 
+/* Returns a number for the keys that decide whether the tube's gates are closed. */
+static uint64_t gate_rules(const struct cb_policies *set, const struct model_tube *t)
+{
+    const struct cb_policy_value *rate = model_policy_in(set, t->name, CB_POLICY_GROUP_RATE);
+    bool backs_off = model_policy_in(set, t->name, CB_POLICY_GROUP_BACKOFF) != NULL;
+    return t->n_gates > 0 && model_policy_in(set, t->name, CB_POLICY_GROUP) != NULL
+               ? (rate != NULL ? 2 * rate->n : 0) + backs_off + 1
+               : 0;
+}
+
 void model_groups_policies_changed(struct model *m, const struct cb_policies *before)
 {
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         struct model_tube *t = m->tubes[i];
         const struct rules a = rules_of(before, t), b = rules_of(&m->policies, t);
-        if (t->groups.n_jobs == 0 || (a.takes_turns == b.takes_turns &&
-                                      a.is_ordered == b.is_ordered && a.limit == b.limit)) {
+        if (t->groups.n_jobs == 0 ||
+            (a.takes_turns == b.takes_turns && a.is_ordered == b.is_ordered && a.limit == b.limit &&
+             gate_rules(before, t) == gate_rules(&m->policies, t))) {
             continue;
         }
         pause_tube(m, t, a.is_ordered);

@@ -6,13 +6,14 @@
 struct jsm_limits model_small_bounds(struct cb_rng *rng)
 {
     static const uint64_t range[JSM_LIMIT_END][2] = {
-        [JSM_LIMIT_WATCHES] = {17, 20},   [JSM_LIMIT_ALL_WATCHES] = {10, 40},
-        [JSM_LIMIT_TUBES] = {2, 8},       [JSM_LIMIT_IDLE_TUBES] = {0, 1},
-        [JSM_LIMIT_REMEMBERED] = {1, 12}, [JSM_LIMIT_OPEN_PUTS] = {1, 4},
-        [JSM_LIMIT_STANDBYS] = {0, 1},    [JSM_LIMIT_STANDBY_BYTES] = {0, 100},
-        [JSM_LIMIT_RESULTS] = {4, 16},    [JSM_LIMIT_RESULT_BYTES] = {200, 4000},
-        [JSM_LIMIT_BLAMED_JOBS] = {1, 3}, [JSM_LIMIT_BULK_KICKS] = {1, 2},
-        [JSM_LIMIT_SCHEDULES] = {2, 4},   [JSM_LIMIT_SCHEDULE_BYTES] = {250, 500},
+        [JSM_LIMIT_WATCHES] = {17, 20},    [JSM_LIMIT_ALL_WATCHES] = {10, 40},
+        [JSM_LIMIT_TUBES] = {2, 8},        [JSM_LIMIT_IDLE_TUBES] = {0, 3},
+        [JSM_LIMIT_REMEMBERED] = {1, 12},  [JSM_LIMIT_OPEN_PUTS] = {1, 4},
+        [JSM_LIMIT_STANDBYS] = {0, 1},     [JSM_LIMIT_STANDBY_BYTES] = {0, 100},
+        [JSM_LIMIT_RESULTS] = {4, 16},     [JSM_LIMIT_RESULT_BYTES] = {200, 4000},
+        [JSM_LIMIT_BLAMED_JOBS] = {1, 3},  [JSM_LIMIT_BULK_KICKS] = {1, 2},
+        [JSM_LIMIT_SCHEDULES] = {2, 4},    [JSM_LIMIT_SCHEDULE_BYTES] = {250, 500},
+        [JSM_LIMIT_GROUP_PAUSES] = {1, 2},
     };
     struct jsm_limits b = jsm_default_limits;
     for (unsigned i = 0; i < JSM_LIMIT_END; i++) {
@@ -92,8 +93,8 @@ bool model_has_kept_pause(const struct model_tube *t)
 
 static bool is_idle(const struct model *m, const struct model_tube *t)
 {
-    return t->n_buckets > 0 && t != m->tubes[0] && !t->is_namespace && !model_has_kept_pause(t) &&
-           !has_jobs(m, t) && !has_clients(m, t);
+    return t->n_buckets > 0 && t->n_gates == 0 && t != m->tubes[0] && !t->is_namespace &&
+           !model_has_kept_pause(t) && !has_jobs(m, t) && !has_clients(m, t);
 }
 
 /* Counts those of all namespaces, or those of the namespace of the tube `beside`. */
@@ -165,10 +166,19 @@ static bool goes_before(const struct model_tube *a, const struct model_tube *b)
                                                 : a->number < b->number;
 }
 
+uint64_t model_idle_tubes(const struct model *m)
+{
+    uint64_t n = 0;
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        n += is_idle(m, m->tubes[i]);
+    }
+    return n;
+}
+
 void model_forget_idle_tubes(struct model *m)
 {
     for (uint32_t step = 0; m->level >= JSM_LEVEL_RECEIPTS && step < m->steps_max &&
-                            model_exceeds(m, JSM_LIMIT_IDLE_TUBES, m->n_tubes);
+                            model_exceeds(m, JSM_LIMIT_IDLE_TUBES, m->n_tubes + m->n_gates);
          step++) {
         struct model_tube *first = NULL;
         uint64_t n = 0;
@@ -179,7 +189,7 @@ void model_forget_idle_tubes(struct model *m)
                 first = first == NULL || goes_before(t, first) ? t : first;
             }
         }
-        if (first == NULL || !model_exceeds(m, JSM_LIMIT_IDLE_TUBES, n)) {
+        if (first == NULL || !model_exceeds(m, JSM_LIMIT_IDLE_TUBES, n + cb_min(n, m->n_gates))) {
             return;
         }
         if (model_policy(m, first, CB_POLICY_RATE) != NULL) {

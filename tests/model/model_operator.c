@@ -2,6 +2,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "model/model_gate.h"
 #include "model/model_group.h"
 #include "model/model_schedule.h"
 #include "model/model_work.h"
@@ -151,12 +152,15 @@ static struct cb_reply load(struct model *m, struct model_source *s, const struc
         r.code = CB_REPLY_REPEATED;
     } else if (q->position > s->progress.position + 1) {
         r.code = CB_REPLY_REFUSED;
-    } else if (q->op == CB_OP_LOAD_JOB ? !model_has_room(m, q)
-                                       : q->delay > 0 && model_refuses_tube(m, q->tube)) {
+    } else if (q->op == CB_OP_LOAD_JOB           ? !model_has_room(m, q)
+               : q->op == CB_OP_LOAD_GROUP_PAUSE ? q->delay > 0 && model_gate_refuses_pause(m, q)
+                                                 : q->delay > 0 && model_refuses_tube(m, q->tube)) {
         r.code = CB_REPLY_FULL;
     } else {
         if (q->op == CB_OP_LOAD_JOB) {
             r.id = load_job(m, s, q);
+        } else if (q->delay > 0 && q->op == CB_OP_LOAD_GROUP_PAUSE) {
+            (void)model_gate_pause(m, q);
         } else if (q->delay > 0) {
             load_pause(m, q);
         }
@@ -182,6 +186,13 @@ static struct cb_reply lease(struct model *m, const struct cb_command *q)
     return r;
 }
 
+static bool has_revision(const struct model_job *j, uint64_t revision)
+{
+    return revision == model_revision(j) ||
+           (revision != 0 && revision == j->listed_revision && j->matches == 0 &&
+            j->body_order == j->listed_order && (j->reserves == 0) == j->was_listed_unreserved);
+}
+
 static struct cb_reply change_job(struct model *m, const struct cb_command *q)
 {
     struct model_job *j = m->level >= JSM_LEVEL_ORDER ? model_job(m, q->id) : NULL;
@@ -192,7 +203,10 @@ static struct cb_reply change_job(struct model *m, const struct cb_command *q)
          (j->reserves != q->reserves || model_is_released(j->holder)))) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
-    if (q->op == CB_OP_JOB_DELETE) {
+    if (q->op == CB_OP_JOB_DELETE_REVISION && !has_revision(j, q->position)) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
+    if (q->op == CB_OP_JOB_DELETE || q->op == CB_OP_JOB_DELETE_REVISION) {
         j->tube->cmd_delete++;
         m->n_removed++;
         model_forget_job(m, j->id, false);
@@ -232,7 +246,9 @@ static struct cb_reply operate(struct model *m, const struct cb_command *q)
 {
     struct model_source *s = model_source(m, q->token);
     bool is_newer = q->op == CB_OP_TUBE_PAUSE || q->op == CB_OP_NAMESPACE_CAPS;
-    if (m->level < (is_newer ? JSM_LEVEL_ORDER : JSM_LEVEL_OPERATOR)) {
+    if (m->level < (q->op >= CB_OP_GROUP_PAUSE ? JSM_LEVEL_ALLOWANCE
+                    : is_newer                 ? JSM_LEVEL_ORDER
+                                               : JSM_LEVEL_OPERATOR)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     if (is_newer) {
@@ -245,8 +261,12 @@ static struct cb_reply operate(struct model *m, const struct cb_command *q)
     if (q->op == CB_OP_SCHEDULES_SET || q->op == CB_OP_SCHEDULE_STEP) {
         return model_schedule_operate(m, q);
     }
-    if (q->op == CB_OP_JOB_DELETE || q->op == CB_OP_JOB_BURY || q->op == CB_OP_JOB_KICK) {
+    if (q->op == CB_OP_JOB_DELETE || q->op == CB_OP_JOB_BURY || q->op == CB_OP_JOB_KICK ||
+        q->op == CB_OP_JOB_DELETE_REVISION) {
         return change_and_report(m, q);
+    }
+    if (q->op == CB_OP_GROUP_PAUSE) {
+        return model_gate_pause(m, q);
     }
     if (q->op == CB_OP_LEASE) {
         return lease(m, q);

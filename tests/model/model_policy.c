@@ -138,25 +138,25 @@ bool model_is_open(const struct model *m, const struct model_tube *t)
     return t->pause == 0 && (m->policies.n == 0 || model_throttle(m, t) == CB_THROTTLE_NONE);
 }
 
-bool model_has_gate(const struct model *m, const struct model_tube *t)
+bool model_may_hold_back(const struct model *m, const struct model_tube *t)
 {
     return t->groups.n_jobs > 0 || model_policy(m, t, CB_POLICY_CONCURRENCY) != NULL ||
            model_policy(m, t, CB_POLICY_RATE) != NULL ||
            model_policy(m, t, CB_POLICY_EXPIRE) != NULL;
 }
 
-void model_serve_gates(struct model *m)
+void model_serve_opened(struct model *m)
 {
     bool has_opened = false;
-    bool may_have_gates = m->policies_version > 0 || m->n_loaded > 0;
-    for (uint32_t i = 0; may_have_gates && m->n_waiting > 0 && i < m->n_tubes; i++) {
+    bool may_hold_back = m->policies_version > 0 || m->n_loaded > 0;
+    for (uint32_t i = 0; may_hold_back && m->n_waiting > 0 && i < m->n_tubes; i++) {
         bool was_unmatched = m->tubes[i]->unmatched;
         model_note(m->tubes[i], m);
         has_opened |= m->tubes[i]->unmatched != was_unmatched;
     }
     if (has_opened) {
         model_match(m);
-        model_serve_gates(m); /* an expired job may have moved to another such tube */
+        model_serve_opened(m); /* an expired job may have moved to another such tube */
     }
 }
 

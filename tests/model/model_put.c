@@ -188,6 +188,7 @@ static void absorb(struct model *m, struct put *p, struct model_job *j)
         model_settle(m, j);
         j->attempts = j->attempts_before = j->reserves = j->releases = 0;
     }
+    j->matches += m->level >= JSM_LEVEL_ALLOWANCE;
     count_unique(m, p, CB_ACTION_DUPLICATE);
     reply(m, p, j->id, false);
 }
@@ -284,6 +285,7 @@ static void put_unique(struct model *m, struct put *p)
     uint64_t growth = is_live ? cb_excess(p->q.body.len, twin->body.len) : 0;
     if (is_live && is_update && twin->is_current && twin->body_order > p->body_order) {
         count_unique(m, p, CB_ACTION_DUPLICATE);
+        twin->matches += m->level >= JSM_LEVEL_ALLOWANCE;
         reply(m, p, twin->id, false);
     } else if (is_live && is_update) {
         if (admit(m, p, 0, growth)) {

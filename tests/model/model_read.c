@@ -137,6 +137,11 @@ bool model_result(const struct model_session *s, uint64_t number, struct jsm_res
     return true;
 }
 
+uint64_t model_revision(const struct model_job *j)
+{
+    return j->key.ptr != NULL ? (UINT64_C(1) << 62) + j->matches : CB_REVISION_FINAL;
+}
+
 void model_view_job(const struct model *m, const struct model_job *j, struct jsm_job_view *out)
 {
     bool timed = j->state == CB_STATE_DELAYED || j->state == CB_STATE_RESERVED;
@@ -159,6 +164,8 @@ void model_view_job(const struct model *m, const struct model_job *j, struct jsm
         .extras.due_age_ns = j->due_age,
         .extras.group = model_span(j->group),
         .extras.place = j->place,
+        .extras.matches = j->matches,
+        .extras.has_error = j->has_error,
         .origin = model_span(j->origin),
         .body = model_span(j->body),
     };

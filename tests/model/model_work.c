@@ -2,6 +2,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "model/model_gate.h"
 #include "model/model_group.h"
 
 struct model_bytes model_copy(struct cb_span s)
@@ -94,7 +95,7 @@ void model_tube_maybe_die(struct model *m, struct model_tube *t)
     struct jsm_tube_view v;
     model_view_tube(m, t, &v);
     if (t == m->tubes[0] || t->is_namespace || t == m->kept_tube || t->n_buckets > 0 ||
-        model_has_kept_pause(t) ||
+        t->n_gates > 0 || model_has_kept_pause(t) ||
         v.using_ + v.watching + v.ready + v.delayed + v.reserved + v.buried > 0) {
         return;
     }
@@ -143,9 +144,10 @@ void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *
     j->deadline = m->now + j->ttr * CB_NS_PER_S;
     j->reserves++;
     model_group_take_turn(m, j);
-    j->is_blameless = j->is_undelivered = j->awaits_worker = false;
+    j->is_blameless = j->is_undelivered = j->awaits_worker = j->has_error = false;
     j->open_runs += j->key.ptr != NULL && m->level >= JSM_LEVEL_RECEIPTS;
     model_count_grant(m, j->tube);
+    model_gate_count_grant(m, j);
     model_answer_reserved(m, j, request);
 }
 
@@ -201,7 +203,7 @@ void model_make_ready(struct model *m, struct model_job *j)
     j->state = CB_STATE_READY;
     j->holder = NULL;
     struct model_conn *c =
-        j->tube->unmatched || model_has_gate(m, j->tube) ? NULL : longest_waiter(m, j->tube);
+        j->tube->unmatched || model_may_hold_back(m, j->tube) ? NULL : longest_waiter(m, j->tube);
     if (c != NULL && (model_must_queue(m, c) || (m->steps == 0 && model_watch_steps(m, c) > 0))) {
         j->tube->unmatched = true;
     } else if (c != NULL) {

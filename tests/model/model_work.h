@@ -101,9 +101,9 @@ void model_forget_source(struct model *m, uint32_t i);
 const struct cb_policy_value *
 model_policy_in(const struct cb_policies *set, struct model_bytes tube, enum cb_policy_key key);
 bool model_is_open(const struct model *m, const struct model_tube *t);
-bool model_has_gate(const struct model *m, const struct model_tube *t);
+bool model_may_hold_back(const struct model *m, const struct model_tube *t);
 /* Serves the waiters of tubes that have opened. */
-void model_serve_gates(struct model *m);
+void model_serve_opened(struct model *m);
 void model_count_grant(struct model *m, struct model_tube *t);
 void model_refill(struct model *m, struct model_tube *t);
 /* Returns how the reservation fails if it ends so; 0 if it does not. */
@@ -205,6 +205,7 @@ bool model_has_too_many_tubes(const struct model *m, const struct model_tube *t)
 bool model_has_kept_pause(const struct model_tube *t);
 bool model_refuses_kept_pause(const struct model *m, struct cb_span name);
 bool model_refuses_tube(const struct model *m, struct cb_span name);
+uint64_t model_idle_tubes(const struct model *m);
 void model_forget_idle_tubes(struct model *m);
 
 /* What a request or a note does to its connection. */

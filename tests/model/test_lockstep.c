@@ -13,6 +13,7 @@
 #include "common/base/cb_mem.h"
 #include "model/lockstep_compare.h"
 #include "model/lockstep_log.h"
+#include "model/model_gate.h"
 #include "model/model_group.h"
 #include "model/model_work.h"
 #include "node/jsm/jsm_event.h"
@@ -71,6 +72,7 @@ static struct {
     uint64_t late_puts, awaited, retries_superseded, resumed;
     uint64_t held_back, unsettled_in_group, paused_by_rules;
     uint64_t steps[CB_STEP_END];
+    uint64_t gates[CB_GATE_END], gates_forgotten;
 } reached;
 
 /* A loaded machine does not know which job a connection held last. That decides whether a late
@@ -112,6 +114,7 @@ static void note_reached(const struct model *m)
 {
     reached.dropped += m->dropped;
     reached.capped += m->n_capped;
+    reached.gates_forgotten += m->n_gates_forgotten;
     reached.superseded += m->n_actions[CB_ACTION_SUPERSEDED] > 0;
     reached.late_puts += m->n_late_puts;
     reached.awaited += m->n_awaited;
@@ -121,6 +124,7 @@ static void note_reached(const struct model *m)
     if (m->n_jobs > 0) {
         const struct model_job *j = m->jobs[m->n_jobs / 2];
         reached.held_back += model_is_held_back(m, j);
+        reached.gates[model_gate_cause(m, j)]++;
         reached.resumed += j->group_resumed != 0;
         reached.unsettled_in_group += j->bulk != 0 && j->group.len > 0;
         reached.paused_by_rules += j->tube->groups.pause_steps > 0;
@@ -414,6 +418,8 @@ static void test_lockstep(void **state)
     assert_true(reached.bodies_away > 0 && reached.results_away > 0);
     assert_true(reached.starved > 10 && reached.suspended > 0 && reached.dropped > 0);
     assert_true(reached.capped > 0);
+    assert_true(reached.gates[CB_GATE_PAUSE] > 0 && reached.gates[CB_GATE_BACKOFF] > 0 &&
+                reached.gates[CB_GATE_RATE] > 0 && reached.gates_forgotten > 0);
 }
 
 static void read_options(int argc, char **argv)

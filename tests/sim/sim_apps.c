@@ -54,6 +54,9 @@ static void draw_group_rules(struct sim *s, struct seen_tube *t)
     uint64_t limit = set(t, CB_POLICY_GROUP_CONCURRENCY, sim_between(s, 0, 2))->n;
     bool is_ordered = set(t, CB_POLICY_ORDERED, !sim_one_in(s, 3))->n;
     set(t, CB_POLICY_TURNS, sim_one_in(s, 3));
+    set(t, CB_POLICY_GROUP_BACKOFF, sim_one_in(s, 3));
+    bool has_rate = sim_one_in(s, 3);
+    set(t, CB_POLICY_GROUP_RATE, has_rate ? sim_between(s, 4, 8) : 0)->second = has_rate;
     struct seen_rules *r = cb_malloc(sizeof *r);
     *r = (struct seen_rules){.next = t->rules,
                              .sent_ns = sim_now(s),

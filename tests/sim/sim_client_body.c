@@ -53,3 +53,17 @@ bool sc_body_is(struct cb_span body, const uint64_t token[2])
     }
     return true;
 }
+
+const char *const sc_grouped_bodies[SC_GROUPED_BODIES] = {
+    "{\"a\":{\"b\":1},\"c\":1}", "{\"a\":{\"b\":2},\"c\":1}", "{\"a\":{\"b\":3},\"c\":1}",
+    "{\"a\":{\"b\":1},\"c\":2}", "{\"a\":{\"b\":2},\"c\":2}", "{\"a\":{\"b\":3},\"c\":3}",
+};
+
+bool sc_body_is_grouped(struct cb_span body)
+{
+    bool is_one = false;
+    for (size_t i = 0; i < SC_GROUPED_BODIES; i++) {
+        is_one |= cb_span_eq(body, cb_span_str(sc_grouped_bodies[i]));
+    }
+    return is_one;
+}

@@ -155,10 +155,11 @@ job_came(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *
     if (by_id ? a->number != s->id : a->number == 0) {
         return "another id";
     }
-    if (!history_token_parse((const char *)a->text.ptr, a->text.len, r->token)) {
+    bool has_token = !c->shared->has_policies || !sc_body_is_grouped(a->text);
+    if (has_token && !history_token_parse((const char *)a->text.ptr, a->text.len, r->token)) {
         return "a body that nobody put";
     }
-    if (!sc_body_is(a->text, r->token)) {
+    if (has_token && !sc_body_is(a->text, r->token)) {
         return "a body with other bytes behind the token";
     }
     r->id = a->number;

@@ -240,6 +240,10 @@ struct sc_held *sc_held_find(struct sim_client *c, uint64_t id);
 /* Appends the body of a token: what stands behind it follows from it. */
 void sc_body_append(struct cb_buf *out, const uint64_t token[2], uint32_t len);
 bool sc_body_is(struct cb_span body, const uint64_t token[2]);
+/* Bodies without a token, with the fields that random policies name. */
+#define SC_GROUPED_BODIES 6
+extern const char *const sc_grouped_bodies[SC_GROUPED_BODIES];
+bool sc_body_is_grouped(struct cb_span body);
 
 /* ---- sim_client_yaml.c: NULL, or what is wrong with the body ---- */
 

@@ -54,6 +54,11 @@
     X(cap_refusals, "puts that those caps refused")                                                \
     X(tubes_paused, "pauses by an operator")                                                       \
     X(policy_throttles, "reservations that reached a limit")                                       \
+    X(gate_pauses, "groups that an operator paused")                                               \
+    X(gate_backoffs, "releases that made a group back off")                                        \
+    X(gate_rates, "reservations that reached a group's rate")                                      \
+    X(gates_forgotten, "gates that were forgotten at their limit")                                 \
+    X(limit_GROUP_PAUSES, "times the limit of paused groups was reached")                          \
     X(limit_WATCHES, "times the limit of watches of one connection was reached")                   \
     X(limit_ALL_WATCHES, "times the limit of watches of all connections was reached")              \
     X(limit_TUBES, "times the limit of tubes with jobs was reached")                               \

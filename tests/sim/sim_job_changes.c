@@ -1,7 +1,7 @@
 /* An operator who lists jobs, and later deletes, buries or kicks them through the leader.
  *
- * D14: such a change applies only to the job as listed. The leader compares revisions outside
- * the state machine, so the oracle cannot see a mistake there. This file therefore compares each
+ * D14: such a change applies only to the job as listed. At feature level 7 the leader compares
+ * revisions, so the oracle cannot see a mistake there. This file therefore compares each
  * listed job with the model's job at the operation's place in the log. */
 #include <inttypes.h>
 
@@ -47,7 +47,8 @@ static uint64_t count_matches(const struct model *m)
 
 static bool has_newer_put(const struct change *c, const struct model_job *j)
 {
-    return j->body_order != c->listed.body_order || (c->listed.reserves > 0 && j->reserves == 0);
+    return j->matches != c->listed.matches || j->body_order != c->listed.body_order ||
+           (c->listed.reserves > 0 && j->reserves == 0);
 }
 
 static bool is_as_listed(const struct change *c, const struct model_job *j)
@@ -104,7 +105,8 @@ void sim_job_changes_applied(void *data,
 {
     struct sim *s = data;
     struct change *c = cb_map_remove(&s->job_changes, q->id);
-    if (c == NULL || c->command.op != q->op) {
+    if (c == NULL ||
+        c->command.op != (q->op == CB_OP_JOB_DELETE_REVISION ? CB_OP_JOB_DELETE : q->op)) {
         fail(s, q, "is in the log more often than a leader accepted it");
     }
     c->is_logged = true;
@@ -114,6 +116,8 @@ void sim_job_changes_applied(void *data,
         check_done(s, c, before);
     } else if (q->count != c->command.count) {
         check_leader_refusal(s, c, before);
+    } else if (q->op == CB_OP_JOB_DELETE_REVISION && is_as_listed(c, before)) {
+        s->counters.revisions_outdated += has_newer_put(c, before);
     }
 }
 
@@ -207,6 +211,10 @@ static void add_job(struct call *c, const struct model_job *j)
         !jsm_read_job(core_machine(c->node->core), j->id, &view)) {
         return;
     }
+    struct model_job *listed = model_job(m, j->id);
+    listed->listed_revision = view.revision;
+    listed->listed_order = j->body_order;
+    listed->was_listed_unreserved = j->reserves == 0;
     struct change *change = &c->changes[c->n++];
     *change = (struct change){
         .command = {.op = c->op,

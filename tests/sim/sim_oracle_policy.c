@@ -5,6 +5,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "model/model_gate.h"
 #include "sim/sim_oracle_internal.h"
 
 /* Far more than a leader needs: with one step for each entry, a bulk kick delays the index. */
@@ -22,13 +23,17 @@ static void check_limit(const struct sim_oracle *o,
     }
 }
 
-/* Counts the tube's grants within the period, as long as the policies were the same and no rate
- * was forgotten. */
-static uint64_t count_grant(struct sim_oracle *o, const struct model_tube *t, uint64_t period_ns)
+/* Counts the grants of the tube, or of one of its groups, within the period, as long as the
+ * policies were the same and no rate was forgotten. */
+static uint64_t count_grant(struct sim_oracle *o,
+                            const struct model_tube *t,
+                            struct model_bytes group,
+                            uint64_t period_ns)
 {
-    const struct sim_oracle_grant now = {cb_hash(t->name.ptr, t->name.len),
-                                         o->model->policies_version + o->model->n_rates_forgotten,
-                                         o->model->now};
+    const struct model *m = o->model;
+    uint64_t key = cb_hash_seeded(t->name.ptr, t->name.len, cb_hash(group.ptr, group.len));
+    const struct sim_oracle_grant now = {
+        key, m->policies_version + m->n_rates_forgotten + m->n_gates_forgotten, m->now};
     uint64_t n = 0;
     o->grants = cb_realloc(o->grants, (o->n_grants + 1) * sizeof(now));
     o->grants[o->n_grants++] = now;
@@ -43,7 +48,9 @@ static void check_grant(struct sim_oracle *o, const struct model_job *j, uint64_
     const struct model *m = o->model;
     const struct cb_policy_value *rate = model_policy(m, j->tube, CB_POLICY_RATE);
     const struct cb_policy_value *expire = model_policy(m, j->tube, CB_POLICY_EXPIRE);
-    uint64_t n_granted = rate != NULL ? count_grant(o, j->tube, rate->second * CB_NS_PER_S) : 0;
+    uint64_t n_granted =
+        rate != NULL ? count_grant(o, j->tube, (struct model_bytes){0}, rate->second * CB_NS_PER_S)
+                     : 0;
     if (m->is_by_id) {
         return;
     }
@@ -55,6 +62,26 @@ static void check_grant(struct sim_oracle *o, const struct model_job *j, uint64_
         (ordered_until == 0 || m->now >= ordered_until + expire->n * CB_NS_PER_S) &&
         m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S) {
         sim_oracle_violated(o, "P20", "job %" PRIu64 " was reserved after it had expired", j->id);
+    }
+}
+
+static void check_gate(struct sim_oracle *o, const struct model_job *j)
+{
+    const struct model *m = o->model;
+    if (j->group.len == 0 || model_policy(m, j->tube, CB_POLICY_GROUP) == NULL) {
+        return;
+    }
+    const struct cb_policy_value *rate = model_policy(m, j->tube, CB_POLICY_GROUP_RATE);
+    uint64_t n_granted =
+        rate != NULL ? count_grant(o, j->tube, j->group, rate->second * CB_NS_PER_S) : 0;
+    if (m->is_by_id) {
+        return;
+    }
+    check_limit(o, j, CB_POLICY_GROUP_RATE, n_granted);
+    const struct model_gate *g = model_gate_of(m, j);
+    bool backs_off = model_policy(m, j->tube, CB_POLICY_GROUP_BACKOFF) != NULL;
+    if (g != NULL && (g->pause_end > m->now || (backs_off && g->backoff_end > m->now))) {
+        sim_oracle_violated(o, "P20", "job %" PRIu64 " was reserved from a closed group", j->id);
     }
 }
 
@@ -88,6 +115,7 @@ void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r)
     }
     if (j != NULL && r->outcome == JSM_RESERVED && !m->is_repeated_grant) {
         check_grant(o, j, n_reserved);
+        check_gate(o, j);
     } else if (j != NULL && j->state == 0 && !replaces) { /* a put that has created it */
         check_limit(o, j, CB_POLICY_MAX_JOBS, n_jobs);
         check_limit(o, j, CB_POLICY_MAX_BYTES, n_bytes);

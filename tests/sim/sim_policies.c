@@ -43,11 +43,11 @@ static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
         if (c->command.op == CB_OP_POLICIES_SET) {
             s->counters.policies_set++;
             count_keep(s);
+            sim_apps_begin(s, c->sent_ns);
         }
         s->counters.jobs_redriven += c->command.op == CB_OP_REDRIVE;
         s->counters.caps_set += c->command.op == CB_OP_NAMESPACE_CAPS;
         s->counters.tubes_paused += c->command.op == CB_OP_TUBE_PAUSE;
-        sim_apps_begin(s, c->sent_ns);
     }
     call_destroy(c);
 }
@@ -91,6 +91,35 @@ static void encode_updates(struct sim *s, struct cb_buf *out)
     cb_policy_encode(out, &p);
 }
 
+static bool has_groups(const struct sim *s)
+{
+    return s->options.seed % 2 == 0;
+}
+
+/* Random policies rarely let a gate close, so these give one to all tubes. Narrower patterns keep
+ * their random keys. */
+static void add_gates(struct sim *s, struct cb_buf *bytes)
+{
+    struct cb_policies set;
+    if (cb_policies_decode(&set, cb_buf_span(bytes)) == CB_POLICIES_OK) {
+        const struct cb_policy *wide = cb_policies_find(&set, cb_span_str("*"));
+        struct cb_policy p = wide != NULL ? *wide : (struct cb_policy){.pattern = cb_span_str("*")};
+        uint64_t rate = sim_between(s, 0, 6);
+        p.values[CB_POLICY_GROUP] =
+            (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("c")};
+        p.values[CB_POLICY_GROUP_BACKOFF] =
+            (struct cb_policy_value){.is_set = true, .n = sim_between(s, 0, 3)};
+        p.values[CB_POLICY_GROUP_RATE] = (struct cb_policy_value){
+            .is_set = true, .n = rate, .second = rate > 0 ? sim_between(s, 1, 3) : 0};
+        cb_buf_clear(bytes);
+        cb_policy_encode(bytes, &p);
+        for (uint32_t i = wide != NULL; i < set.n; i++) {
+            cb_policy_encode(bytes, &set.all[i]);
+        }
+    }
+    cb_policies_fini(&set);
+}
+
 static void fill_random(struct sim *s, struct call *c)
 {
     const struct model *m = sim_oracle_model(s->oracle);
@@ -114,6 +143,10 @@ static void fill_random(struct sim *s, struct call *c)
         encode_updates(s, &c->bytes);
     } else if (!s->faults_are_over) {
         lockstep_policies(&s->rng, tubes, TUBES, (uint32_t)m->level, &c->bytes);
+    }
+    if (!s->faults_are_over && has_groups(s) && m->level >= JSM_LEVEL_ALLOWANCE &&
+        !sim_one_in(s, 5)) {
+        add_gates(s, &c->bytes);
     }
     c->command = (struct cb_command){
         .op = CB_OP_POLICIES_SET, .position = m->policies_version, .body = cb_buf_span(&c->bytes)};
@@ -174,6 +207,30 @@ static bool fill_for_namespace(struct sim *s, struct call *c)
     return true;
 }
 
+static bool has_group(const struct model *m, const struct model_job *j)
+{
+    (void)m;
+    return j->group.len > 0;
+}
+
+static bool fill_for_group(struct sim *s, struct call *c)
+{
+    const struct model *m = sim_oracle_model(s->oracle);
+    const struct model_job *j = lockstep_pick_job(&s->rng, m, has_group);
+    if (s->faults_are_over || j == NULL || !has_group(m, j) ||
+        !sim_one_in(s, s->options.has_apps ? 8 : 2)) {
+        return false;
+    }
+    cb_buf_append(&c->bytes, j->tube->name.ptr, j->tube->name.len);
+    cb_buf_append(&c->bytes, j->group.ptr, j->group.len);
+    const uint8_t *names = cb_buf_span(&c->bytes).ptr;
+    c->command = (struct cb_command){.op = CB_OP_GROUP_PAUSE,
+                                     .tube = cb_span(names, j->tube->name.len),
+                                     .body = cb_span(names + j->tube->name.len, j->group.len),
+                                     .delay = (uint32_t)sim_between(s, 0, 3)};
+    return true;
+}
+
 static void call_leader(struct sim *s, bool (*prepare)(struct sim *s, struct call *c))
 {
     struct call *c = cb_calloc(1, sizeof(*c));
@@ -192,6 +249,7 @@ static void on_tick(void *arg)
     call_leader(s, fill);
     call_leader(s, fill_for_schedules);
     call_leader(s, fill_for_namespace);
+    call_leader(s, fill_for_group);
     sim_at(s, sim_now(s) + sim_between(s, MILLIS(100), SECONDS(2)), on_tick, s);
 }
 
@@ -212,7 +270,13 @@ void sim_policies_rewrite(struct sim *s, struct wire_to_node *m)
     static struct cb_buf bodies[BODIES];
     for (uint32_t i = 0; s->options.has_policies && i < m->n_requests; i++) {
         struct cb_command *q = &m->requests[i].command;
-        if (cb_op_is_put(q->op) && sim_one_in(s, 2)) {
+        if (q->op == CB_OP_RELEASE && has_groups(s) && !s->faults_are_over) {
+            q->delay = (uint32_t)sim_between(s, 0, 3);
+        }
+        if (cb_op_is_put(q->op) && has_groups(s) && !sim_one_in(s, 3)) {
+            q->body = cb_span_str(sc_grouped_bodies[sim_between(s, 0, SC_GROUPED_BODIES - 1)]);
+            sim_job_changes_race(s, q->body);
+        } else if (cb_op_is_put(q->op) && sim_one_in(s, 2)) {
             uint64_t which = sim_between(s, 0, BODIES - 1);
             if (cb_buf_len(&bodies[which]) == 0) {
                 sc_body_append(&bodies[which], (uint64_t[]){BODIES, which}, BODY_SIZE);
@@ -235,4 +299,9 @@ void sim_policies_end(struct sim *s)
     s->counters.policy_refusals += n[CB_ACTION_REFUSED];
     s->counters.cap_refusals += sim_oracle_model(s->oracle)->n_capped;
     s->counters.policy_throttles += n[CB_ACTION_THROTTLED];
+    n = sim_oracle_model(s->oracle)->n_closings;
+    s->counters.gate_pauses += n[CB_GATE_PAUSE];
+    s->counters.gate_backoffs += n[CB_GATE_BACKOFF];
+    s->counters.gate_rates += n[CB_GATE_RATE];
+    s->counters.gates_forgotten += sim_oracle_model(s->oracle)->n_gates_forgotten;
 }

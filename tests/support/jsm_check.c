@@ -22,7 +22,7 @@ struct totals {
 static struct cb_account *account_of(struct check *c, const struct cb_account *a)
 {
     const struct jsm_accounts *all = &c->m->memory;
-    CHECK(c, a >= &all->jobs && a <= &all->rates);
+    CHECK(c, a >= &all->jobs && a <= &all->gates);
     return c->failure == NULL ? &c->memory.jobs + (a - &all->jobs) : &c->memory.jobs;
 }
 
@@ -420,6 +420,7 @@ const char *jsm_check(const struct jsm *m, enum jsm_check_scope scope)
     CHECK(&c, c.memory.connections.bytes == m->memory.connections.bytes);
     CHECK(&c, c.memory.windows.bytes == m->memory.windows.bytes);
     CHECK(&c, c.memory.rates.bytes == m->memory.rates.bytes);
+    CHECK(&c, c.memory.gates.bytes == m->memory.gates.bytes);
     cb_map_fini(&all.body_refs);
     cb_free(all.tubes);
     cb_buf_fini(&c.value);

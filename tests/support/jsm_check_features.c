@@ -5,7 +5,7 @@
 #include "node/jsm/features/expiry.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/failure_origin.h"
-#include "node/jsm/features/group.h"
+#include "node/jsm/features/gate.h"
 #include "node/jsm/features/lease.h"
 #include "node/jsm/features/namespace.h"
 #include "node/jsm/features/policy.h"
@@ -175,6 +175,8 @@ static void check_group(struct check *c, const struct jsm_group *g)
     CHECK(c, check_heap_has(&groups->by_size, &g->by_size));
     CHECK(c, check_heap_has(&groups->by_rank, &g->by_rank) == (g->ready.len > 0));
     CHECK(c, check_heap_has(&groups->by_offer, &g->by_offer) == (g->offer_id != 0));
+    CHECK(c, check_heap_has(&groups->closed, &g->by_closed) == (g->n_closed > 0));
+    CHECK(c, g->gate == jsm_gate_find(g->tube, cb_span(g->name, g->name_len)));
     check_block(&c->memory.jobs, sizeof(*g) + g->name_len);
     check_stored(c, &g->stored, g->id != 0);
     check_heap(c, &g->ready);
@@ -204,6 +206,7 @@ static void check_groups_of(struct check *c, const struct jsm_groups *groups)
     check_heap(c, &groups->by_offer);
     check_heap(c, &groups->by_size);
     check_heap(c, &groups->blocked);
+    check_heap(c, &groups->closed);
 }
 
 static void check_groups(struct check *c)
@@ -241,7 +244,7 @@ static void check_groups(struct check *c)
 static void check_share(struct check *c, const struct jsm_namespace *ns)
 {
     struct jsm_namespace_counts n = {0};
-    uint64_t n_remembered = 0, n_windows = 0;
+    uint64_t n_remembered = 0, n_windows = 0, n_paused = 0, n_forgettable = 0;
     FOREACH_TUBE(t, c->m)
     {
         FOREACH_JOB(j, t)
@@ -255,6 +258,8 @@ static void check_share(struct check *c, const struct jsm_namespace *ns)
         if (jsm_namespace_of(t) == ns) {
             n.conns += t->n_using;
             n.watches += t->n_watching;
+            n_paused += t->gates != NULL ? t->gates->paused.len : 0;
+            n_forgettable += t->gates != NULL ? t->gates->forgettable.len : 0;
             if (t->use != JSM_USE_NONE) { /* records can describe a tube that nothing keeps */
                 n.tubes_by_use[t->use]++;
             }
@@ -271,6 +276,11 @@ static void check_share(struct check *c, const struct jsm_namespace *ns)
     }
     CHECK(c, memcmp(&n, &ns->counts, sizeof(n)) == 0);
     CHECK(c, n_remembered == ns->n_remembered && n_windows == ns->windows_by_size.len);
+    CHECK(c, n_paused == ns->n_paused_gates && n_forgettable == ns->n_forgettable_gates);
+    if (n_paused + n_forgettable > 0) {
+        CHECK(c, check_heap_has(&c->m->all_gates->by_namespace, &ns->gate_node));
+        check_heap(c, &ns->gates_by_size);
+    }
     if (n_windows > 0) {
         CHECK(c, check_heap_has(&c->m->windows->by_namespace, &ns->window_node));
         check_heap(c, &ns->windows_by_size);
@@ -333,6 +343,60 @@ static void check_schedules(struct check *c)
     check_stored(c, &all->stored, all->view.n > 0);
 }
 
+static void check_grants(struct check *c, const struct jsm_grants *grants)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < grants->n; i++) {
+        sum += grants->buckets[i].count;
+    }
+    CHECK(c, sum == grants->sum);
+}
+
+static void check_gate(struct check *c, const void *value)
+{
+    for (const struct jsm_gate *g = value; g != NULL; g = g->same_slot) {
+        const struct jsm_gates *gates = g->tube->gates;
+        bool is_paused = g->state.pause_until_ns != 0;
+        CHECK(c, jsm_gate_is_needed(&g->state));
+        CHECK(c, check_heap_has(&gates->paused, &g->as_paused) == is_paused);
+        CHECK(c, check_heap_has(&gates->forgettable, &g->by_worth) != is_paused);
+        CHECK(c, check_heap_has(&gates->by_grant, &g->by_grant) == (g->state.grants.n > 0));
+        check_grants(c, &g->state.grants);
+        check_timer(c, &g->timer);
+        check_stored(c, &g->stored, true);
+        check_block(&c->memory.gates, sizeof(*g) + g->name_len);
+    }
+}
+
+static void check_gates(struct check *c)
+{
+    const struct jsm_all_gates *all = c->m->all_gates;
+    uint64_t n_tubes = 0, n_paused = 0, n_forgettable = 0;
+    FOREACH_TUBE(t, c->m)
+    {
+        const struct jsm_gates *gates = t->gates;
+        if (gates == NULL) {
+            continue;
+        }
+        n_tubes++;
+        n_paused += gates->paused.len;
+        n_forgettable += gates->forgettable.len;
+        CHECK(c, gates->ns == jsm_namespace_of(t) && t->use != JSM_USE_IDLE);
+        CHECK(c, check_heap_has(&gates->ns->gates_by_size, &gates->by_size));
+        check_block(&c->memory.gates, sizeof(*gates));
+        check_timer(c, &gates->timer);
+        check_map(c, &gates->by_name);
+        check_map_values(c, &gates->by_name, check_gate);
+        check_heap(c, &gates->by_grant);
+        check_heap(c, &gates->paused);
+        check_heap(c, &gates->forgettable);
+    }
+    CHECK(c, n_tubes == all->n_tubes && n_paused == all->n_paused &&
+                 n_forgettable == all->n_forgettable);
+    check_block(&c->memory.jobs, sizeof(*all));
+    check_heap(c, &all->by_namespace);
+}
+
 static void check_rates(struct check *c)
 {
     FOREACH_TUBE(t, c->m)
@@ -341,12 +405,9 @@ static void check_rates(struct check *c)
         CHECK(c, (t->use == JSM_USE_IDLE) ==
                      (r != NULL && check_heap_has(&c->m->idle_tubes, &r->idle)));
         if (r != NULL) {
-            uint64_t sum = 0;
-            for (uint32_t i = 0; i < r->n; i++) {
-                sum += r->buckets[i].count;
-            }
-            CHECK(c, r->tube == t && r->n > 0 && sum == r->sum);
-            CHECK(c, r->timer.at_ns == r->buckets[0].until_ns);
+            check_grants(c, &r->grants);
+            CHECK(c, r->tube == t && r->grants.n > 0);
+            CHECK(c, r->timer.at_ns == r->grants.buckets[0].stamp_ns);
             check_timer(c, &r->timer);
             check_block(&c->memory.rates, sizeof(*r));
         }
@@ -492,6 +553,7 @@ void check_features(struct check *c)
     check_expiry(c);
     check_extras(c);
     check_failures(c);
+    check_gates(c);
     check_groups(c);
     check_namespaces(c);
     check_policies(c);

@@ -3,6 +3,7 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_caps.h"
 #include "common/base/cb_extras.h"
+#include "common/base/cb_group.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
@@ -38,6 +39,9 @@ static bool are_texts_valid(const struct cb_command *c)
     if (c->op == CB_OP_NAMESPACE_CAPS) {
         return cb_namespace_is_valid(c->tube) && c->count <= CB_CAPS_FLAGS &&
                cb_max(c->id, c->position) <= CB_CAP_MAX;
+    }
+    if (c->op == CB_OP_GROUP_PAUSE || c->op == CB_OP_LOAD_GROUP_PAUSE) {
+        return c->body.len > 0 && c->body.len <= CB_GROUP_NAME_MAX;
     }
     if (c->op == CB_OP_LOAD_JOB) {
         struct cb_extras extras;

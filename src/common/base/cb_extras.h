@@ -36,7 +36,7 @@ static inline uint64_t cb_extras_due_age_ns(const struct cb_extras *x, uint32_t 
 /* Returns NULL unless `failure` is an enum cb_failure. */
 const char *cb_failure_name(uint32_t failure);
 
-/* A job's revision changes when a put updates it or resets its attempts. Two values are special. */
+/* A job's revision changes when a put matches it. Two values are special. */
 #define CB_REVISION_UNKNOWN 0
 #define CB_REVISION_FINAL 1 /* the job has no unique key, so no put can update it */
 

@@ -10,6 +10,9 @@
 
 #define CB_GROUP_NAME_MAX 128
 
+/* Why a group's gate is closed. The first cause that applies counts. */
+enum cb_gate { CB_GATE_OPEN, CB_GATE_PAUSE, CB_GATE_BACKOFF, CB_GATE_RATE, CB_GATE_END };
+
 /* Writes the name for a value to `name`, and returns it. A value that is too long keeps its start,
  * followed by a digest. A name can hold any bytes. */
 struct cb_span cb_group_name(struct cb_span value, uint8_t name[CB_GROUP_NAME_MAX]);

@@ -60,4 +60,15 @@ void cb_heap_update(struct cb_heap *h, struct cb_heap_node *n);
 /* To be called after the keys of any number of nodes have changed. O(n). */
 void cb_heap_rebuild(struct cb_heap *h);
 
+/* Inserts, moves or removes a node that is in this heap or in none. Its key may have changed. */
+static inline void cb_heap_set(struct cb_heap *h, struct cb_heap_node *n, bool belongs)
+{
+    if (cb_heap_node_is_in(n)) {
+        cb_heap_remove(h, n);
+    }
+    if (belongs) {
+        cb_heap_insert(h, n);
+    }
+}
+
 #endif

@@ -86,8 +86,11 @@
 /* Tubes that exist only for their jobs. Beyond it a put to an empty tube is refused. A change of
  * the policies visits each tube. */
 #define CB_TUBES_MAX 2000000
-/* Tubes that exist only for their recent grants under a rate. Beyond it some are forgotten. */
+/* Tubes that exist only for their recent grants under a rate, and groups' gates. Beyond it some are
+ * forgotten. */
 #define CB_IDLE_TUBES_MAX 1000000
+/* Groups that operators have paused. None is forgotten, so a further pause is refused. */
+#define CB_GROUP_PAUSES_MAX 10000
 /* Namespaces share the tables of watches, connections, tubes, policies and schedules. The last
  * 1/CB_RESERVED_PARTS of each is kept for those that hold less than 1/CB_SMALL_PARTS of it. */
 #define CB_RESERVED_PARTS 8

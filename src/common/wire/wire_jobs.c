@@ -87,6 +87,8 @@ static const struct wire_field group_row_fields[] = {
     [5] = WIRE_FIELD(wire_group_row, blocker),
     [6] = WIRE_FIELD(wire_group_row, blocker_state),
     [7] = WIRE_FIELD(wire_group_row, blocked_ms),
+    [8] = WIRE_FIELD(wire_group_row, gate),
+    [9] = WIRE_FIELD(wire_group_row, gate_left_ms),
 };
 static const struct wire_table group_row = WIRE_TABLE(group_row, group_row_fields, check_group_row);
 
@@ -135,6 +137,7 @@ static const struct wire_field tube_page_fields[] = {
     [5] = WIRE_LIST(wire_tube_page, largest_groups, n_largest_groups, .table = &group_row),
     [6] = WIRE_LIST(wire_tube_page, blocked_groups, n_blocked_groups, .table = &group_row),
     [7] = WIRE_FIELD(wire_tube_page, tracks_flow),
+    [8] = WIRE_LIST(wire_tube_page, closed_groups, n_closed_groups, .table = &group_row),
 };
 static const struct wire_table tube_page = WIRE_TABLE(tube_page, tube_page_fields, NULL);
 

@@ -27,6 +27,7 @@
 #define WIRE_ACTIONS_MAX 32
 /* Limits each list of a tube's groups. */
 #define WIRE_GROUP_ROWS_MAX 10
+#define WIRE_CLOSED_ROWS_MAX 110
 /* A tube's `throttle` if the tube itself is open, but its groups hold back all ready jobs. */
 #define WIRE_THROTTLE_GROUP 16
 
@@ -41,7 +42,8 @@ enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
 #define WIRE_ACTIVITY_NUMBERS(X) \
     X(1, window_ms) X(2, runs) X(3, failures) X(4, wait_p50_us) X(5, wait_p95_us) \
     X(6, wait_p99_us) X(7, run_p50_us) X(8, run_p95_us) X(9, run_p99_us)
-#define WIRE_GROUPS_NUMBERS(X) X(1, count) X(2, throttled) X(3, blocked) X(4, jobs) X(5, blocked_ms)
+#define WIRE_GROUPS_NUMBERS(X) \
+    X(1, count) X(2, throttled) X(3, blocked) X(4, jobs) X(5, blocked_ms) X(6, closed) X(7, paused)
 #define WIRE_JOB_NUMBERS(X) \
     X(1, id) X(2, priority) X(3, age_ms) X(4, left_ms) X(5, delay) X(6, ttr) X(7, reserves) \
     X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size) X(15, attempts)
@@ -60,6 +62,7 @@ struct wire_group_row {
     struct cb_span name;
     uint64_t jobs, ready, reserved;
     uint64_t blocker, blocker_state, blocked_ms;
+    uint64_t gate, gate_left_ms; /* enum cb_gate, or a value of a later release */
 };
 
 enum wire_suspect_role { WIRE_SUSPECT_LOOPS = 1, WIRE_SUSPECT_BLOCKS, WIRE_SUSPECT_RUNS };
@@ -115,7 +118,8 @@ struct wire_tube_page {
     uint64_t next, next_id;
     bool tracks_failures, tracks_flow;
     struct wire_group_row largest_groups[WIRE_GROUP_ROWS_MAX], blocked_groups[WIRE_GROUP_ROWS_MAX];
-    uint32_t n_largest_groups, n_blocked_groups;
+    struct wire_group_row closed_groups[WIRE_CLOSED_ROWS_MAX];
+    uint32_t n_largest_groups, n_blocked_groups, n_closed_groups;
     struct wire_arena *arena;
 };
 

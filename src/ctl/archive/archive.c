@@ -8,30 +8,54 @@
 #include <unistd.h>
 
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_group.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_tube_name.h"
 
-#define PAUSE_FIXED (8 + 1)
+static void put_name(struct cb_buf *out, struct cb_span name)
+{
+    cb_put_u8(out, (uint8_t)name.len);
+    cb_buf_append(out, name.ptr, name.len);
+}
 
+static struct cb_span get_name(struct cb_reader *r)
+{
+    size_t len = cb_get_u8(r);
+    r->failed |= len > (size_t)(r->end - r->p);
+    struct cb_span name = cb_span(r->p, r->failed ? 0 : len);
+    r->p += name.len;
+    return name;
+}
+
+/* No tube has an empty name, so that announces a group. */
 void archive_pause_add(struct cb_buf *pauses, const struct archive_pause *pause)
 {
     cb_put_u64(pauses, pause->until_ns);
-    cb_put_u8(pauses, (uint8_t)pause->tube.len);
-    cb_buf_append(pauses, pause->tube.ptr, pause->tube.len);
+    if (pause->group.len > 0) {
+        cb_put_u8(pauses, 0);
+        put_name(pauses, pause->group);
+    }
+    put_name(pauses, pause->tube);
 }
 
 bool archive_pause_next(struct cb_span *pauses, struct archive_pause *out)
 {
-    if (pauses->len < PAUSE_FIXED) {
+    struct cb_reader r;
+    if (pauses->len == 0) {
         return false;
     }
-    out->until_ns = cb_load_le(pauses->ptr, 8);
-    out->tube = cb_span(pauses->ptr + PAUSE_FIXED, pauses->ptr[8]);
-    size_t len = PAUSE_FIXED + out->tube.len;
-    if (len > pauses->len || !cb_tube_name_is_valid(out->tube)) {
+    cb_reader_init(&r, *pauses);
+    *out = (struct archive_pause){.until_ns = cb_get_u64(&r)};
+    out->tube = get_name(&r);
+    if (out->tube.len == 0) {
+        out->group = get_name(&r);
+        out->tube = get_name(&r);
+        r.failed |= out->group.len == 0 || out->group.len > CB_GROUP_NAME_MAX;
+    }
+    if (r.failed || !cb_tube_name_is_valid(out->tube)) {
         return false;
     }
-    *pauses = cb_span(pauses->ptr + len, pauses->len - len);
+    *pauses = cb_span(r.p, (size_t)(r.end - r.p));
     return true;
 }
 

@@ -78,6 +78,7 @@ static inline bool archive_give_caps(struct archive_sink *s, struct cb_span list
 struct archive_pause {
     struct cb_span tube;
     uint64_t until_ns;
+    struct cb_span group; /* empty: the tube is paused */
 };
 
 void archive_pause_add(struct cb_buf *pauses, const struct archive_pause *pause);

@@ -24,7 +24,9 @@
 #define VERSION_NEWER_POLICIES 3
 #define VERSION_SCHEDULES 4
 #define VERSION_LEVEL_7 5
+#define VERSION_GATES 6
 #define LEVEL_OF_NEWER_POLICIES 6
+#define LEVEL_OF_GATES 8
 /* A part ends with the job that takes it beyond this. */
 #define PART_SIZE (256 * CB_KIB)
 /* Bounds what a damaged length can make a reader allocate. */
@@ -51,6 +53,7 @@ struct file {
 static uint8_t version_of_contents(const struct file *f)
 {
     return !f->has_notes                         ? VERSION_PLAIN
+           : f->level >= LEVEL_OF_GATES          ? VERSION_GATES
            : f->level > LEVEL_OF_NEWER_POLICIES  ? VERSION_LEVEL_7
            : f->has_schedules                    ? VERSION_SCHEDULES
            : f->level == LEVEL_OF_NEWER_POLICIES ? VERSION_NEWER_POLICIES
@@ -87,6 +90,14 @@ static void inspect_caps(struct file *f, struct cb_span list)
     f->level = cb_max(f->level, list.len > 0 ? cb_op_specs[CB_OP_NAMESPACE_CAPS].level : 0);
 }
 
+static void inspect_pause(struct file *f, const struct archive_pause *pause)
+{
+    if (pause->group.len > 0) {
+        f->level = LEVEL_OF_GATES;
+        f->has_notes = true;
+    }
+}
+
 /* ---- writing ---- */
 
 static bool write_part(struct file *f)
@@ -121,7 +132,13 @@ static bool write_head(struct archive_sink *s, const struct archive_head *head)
     cb_put_u64(&f->plain, head->index);
     cb_put_u64(&f->plain, head->taken_ns);
     cb_put_u64(&f->plain, head->next_id);
-    cb_buf_append(&f->plain, head->pauses.ptr, head->pauses.len);
+    struct archive_pause pause;
+    for (struct cb_span rest = head->pauses; archive_pause_next(&rest, &pause);) {
+        if (pause.group.len == 0 || !f->omits_notes) {
+            inspect_pause(f, &pause);
+            archive_pause_add(&f->plain, &pause);
+        }
+    }
     return write_part(f);
 }
 
@@ -276,7 +293,7 @@ static bool read_magic(struct file *f)
     f->stated_version = cb_load_le(start + MAGIC_LEN, 4);
     cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
-    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_LEVEL_7) ||
+    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_GATES) ||
            CB_FAIL(f->error,
                    "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12",
                    f->name);
@@ -309,7 +326,7 @@ static bool read_part(struct file *f, struct cb_reader *out)
     return ok || damaged(f, "it cannot be decompressed");
 }
 
-static bool decode_head(struct cb_reader *r, struct archive_head *head)
+static bool decode_head(struct file *f, struct cb_reader *r, struct archive_head *head)
 {
     struct archive_pause pause;
     head->cluster = cb_get_u64(r);
@@ -321,6 +338,7 @@ static bool decode_head(struct cb_reader *r, struct archive_head *head)
         if (!archive_pause_next(&rest, &pause)) {
             return false;
         }
+        inspect_pause(f, &pause);
     }
     return !r->failed && head->next_id > 0 && head->next_id <= CB_ID_MAX + 1;
 }
@@ -395,7 +413,8 @@ static bool read_end(struct file *f)
 {
     if ((f->stated_version == VERSION_NEWER_POLICIES && f->level < LEVEL_OF_NEWER_POLICIES) ||
         (f->stated_version == VERSION_SCHEDULES && !f->has_schedules) ||
-        (f->stated_version == VERSION_LEVEL_7 && f->level <= LEVEL_OF_NEWER_POLICIES)) {
+        (f->stated_version == VERSION_LEVEL_7 && f->level <= LEVEL_OF_NEWER_POLICIES) ||
+        (f->stated_version == VERSION_GATES && f->level < LEVEL_OF_GATES)) {
         return CB_FAIL(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
     }
     return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");
@@ -468,7 +487,7 @@ bool archive_reader_read(struct archive_reader *a, struct archive_sink *sink)
     struct cb_reader r = {0};
     struct archive_head head;
     return read_magic(f) && read_part(f, &r) &&
-           (decode_head(&r, &head) || damaged(f, "its header is invalid")) &&
+           (decode_head(f, &r, &head) || damaged(f, "its header is invalid")) &&
            sink->begin(sink, &head) && read_jobs(a, head.next_id, sink);
 }
 

@@ -13,7 +13,7 @@
 
 /* `name` is for messages. */
 struct archive_sink *archive_file_sink(FILE *out, const char *name, struct cb_buf *error);
-/* Makes that sink leave out policies, schedules, caps and extras, so that it writes format 1. */
+/* Makes that sink write format 1, without policies, schedules, caps, extras and groups' pauses. */
 void archive_file_omit_policies(struct archive_sink *s);
 /* Each part is checked before the sink sees it; that none is missing is known only at the end. */
 CB_MUST_USE bool

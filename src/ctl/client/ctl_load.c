@@ -151,7 +151,8 @@ bool ctl_load_pause(struct ctl_leader *l,
                     const struct archive_pause *pause)
 {
     const struct cb_command command = {
-        .op = CB_OP_LOAD_PAUSE,
+        .op = pause->group.len > 0 ? CB_OP_LOAD_GROUP_PAUSE : CB_OP_LOAD_PAUSE,
+        .body = pause->group,
         .token = source,
         .position = position,
         .tube = pause->tube,

@@ -51,6 +51,8 @@ static const struct dependency {
     {CB_POLICY_DEAD_LETTER, CB_POLICY_MAX_ATTEMPTS, CB_POLICY_EXPIRE},
     {CB_POLICY_ON_DUPLICATE, CB_POLICY_UNIQUE, CB_POLICY_UNIQUE},
     {CB_POLICY_GROUP_CONCURRENCY, CB_POLICY_GROUP, CB_POLICY_GROUP},
+    {CB_POLICY_GROUP_RATE, CB_POLICY_GROUP, CB_POLICY_GROUP},
+    {CB_POLICY_GROUP_BACKOFF, CB_POLICY_GROUP, CB_POLICY_GROUP},
     {CB_POLICY_ORDERED, CB_POLICY_GROUP, CB_POLICY_GROUP},
     {CB_POLICY_TURNS, CB_POLICY_GROUP, CB_POLICY_GROUP},
 };
@@ -131,16 +133,28 @@ static void check_backoff(struct advice *a)
     }
 }
 
-static void check_rate(struct advice *a)
+static void check_rate(struct advice *a, enum cb_policy_key key)
 {
-    const struct cb_policy_value *rate = get(a, CB_POLICY_RATE);
+    const struct cb_policy_value *rate = get(a, key);
     const struct cb_policy_value *expire = get(a, CB_POLICY_EXPIRE);
     if (rate != NULL && expire != NULL && expire->n <= rate->second &&
-        (is_own(a, CB_POLICY_RATE) || is_own(a, CB_POLICY_EXPIRE))) {
+        (is_own(a, key) || is_own(a, CB_POLICY_EXPIRE))) {
         cb_buf_printf(warn(a, CB_POLICY_EXPIRE),
-                      " is not longer than the period of rate, so all but %" PRIu64
+                      " is not longer than the period of %s, so all but %" PRIu64
                       " job%s of a burst expire; raise expire, or use a shorter period\n",
-                      rate->n, ctl_text_plural(rate->n));
+                      cb_policy_specs[key].name, rate->n, ctl_text_plural(rate->n));
+    }
+}
+
+static void check_group_backoff(struct advice *a)
+{
+    const struct cb_policy_value *max = get(a, CB_POLICY_GROUP_BACKOFF);
+    const struct cb_policy_value *expire = get(a, CB_POLICY_EXPIRE);
+    if (max != NULL && expire != NULL && expire->n <= max->n &&
+        (is_own(a, CB_POLICY_GROUP_BACKOFF) || is_own(a, CB_POLICY_EXPIRE))) {
+        cb_buf_append_str(warn(a, CB_POLICY_EXPIRE),
+                          " is not longer than group-backoff, so one release can make all jobs of "
+                          "a group expire; raise expire, or lower group-backoff\n");
     }
 }
 
@@ -221,7 +235,9 @@ static void check(struct advice *a)
     check_path(a, CB_POLICY_GROUP);
     check_order(a);
     check_backoff(a);
-    check_rate(a);
+    check_rate(a, CB_POLICY_RATE);
+    check_rate(a, CB_POLICY_GROUP_RATE);
+    check_group_backoff(a);
     check_dead_letters(a);
     check_namespace(a);
     a->has_dedup_window |= get(a, CB_POLICY_DEDUP_WINDOW) != NULL;

@@ -11,10 +11,22 @@ static const char *blocker_state(const struct wire_group_row *g)
     return ctl_text_state((uint32_t)g->blocker_state);
 }
 
+const char *ctl_group_gate(const struct wire_group_row *g)
+{
+    static const char *const names[CB_GATE_END] = {[CB_GATE_PAUSE] = "pause",
+                                                   [CB_GATE_BACKOFF] = "group-backoff",
+                                                   [CB_GATE_RATE] = "group-rate"};
+    return g->gate < CB_GATE_END ? names[g->gate] : "unknown";
+}
+
 void ctl_group_print(struct cb_buf *out, const struct wire_group_row *g)
 {
     ctl_text_escape(out, g->name, SIZE_MAX);
     cb_buf_printf(out, ": %" PRIu64 " job%s", g->jobs, ctl_text_plural(g->jobs));
+    if (g->gate != CB_GATE_OPEN) {
+        cb_buf_printf(out, ", closed by %s for another %s", ctl_group_gate(g),
+                      ctl_text_time(g->gate_left_ms).text);
+    }
     if (g->blocker != 0) {
         cb_buf_printf(out, ", blocked for %s by job %" PRIu64 " (%s)",
                       ctl_text_time(g->blocked_ms).text, g->blocker, blocker_state(g));
@@ -47,16 +59,39 @@ print_table(struct cb_buf *out, const char *title, const struct wire_group_row *
     cli_table_flush(&table, out);
 }
 
+static void print_closed(struct cb_buf *out, const struct wire_tube_page *page)
+{
+    struct cli_table table = {.align = "><><"};
+    cb_buf_append_str(&table.rows, "READY\tCAUSE\tTIME LEFT\tCLOSED GROUPS\n");
+    for (uint32_t i = 0; i < page->n_closed_groups; i++) {
+        const struct wire_group_row *g = &page->closed_groups[i];
+        cb_buf_printf(&table.rows, "%" PRIu64 "\t%s\t%s\t", g->ready, ctl_group_gate(g),
+                      ctl_text_time(g->gate_left_ms).text);
+        ctl_text_escape(&table.rows, g->name, SIZE_MAX);
+        cb_buf_append_str(&table.rows, "\n");
+    }
+    const struct wire_tube_groups *groups = &page->tubes[0].groups;
+    cb_buf_printf(out,
+                  "\nClosed groups with ready jobs: %" PRIu64 ". Paused groups: %" PRIu64 ".\n\n",
+                  groups->closed, groups->paused);
+    cli_table_flush(&table, out);
+}
+
 void ctl_groups_print(struct cb_buf *out, const struct wire_tube_page *page)
 {
-    if (page->n_tubes == 0 || page->n_largest_groups == 0) {
+    if (page->n_tubes == 0 || page->n_largest_groups + page->n_closed_groups == 0) {
         return;
     }
     const struct wire_tube_row *t = &page->tubes[0];
     cb_buf_printf(out,
                   "Groups: %" PRIu64 " (%" PRIu64 " blocked). Jobs without a group: %" PRIu64 ".\n",
                   t->groups.count, t->groups.blocked, ctl_tube_jobs(t) - t->groups.jobs);
-    print_table(out, "LARGEST GROUPS", page->largest_groups, page->n_largest_groups);
+    if (page->n_largest_groups > 0) {
+        print_table(out, "LARGEST GROUPS", page->largest_groups, page->n_largest_groups);
+    }
+    if (page->n_closed_groups > 0) {
+        print_closed(out, page);
+    }
     if (page->n_blocked_groups > 0) {
         print_table(out, "BLOCKED GROUPS", page->blocked_groups, page->n_blocked_groups);
         cb_buf_append_str(out, "\nA blocked group continues when that job succeeds or is deleted; "
@@ -79,6 +114,10 @@ json_t *ctl_group_json(const struct wire_group_row *g)
                  g->blocker != 0 ? json_pack("{s:I,s:s}", "id", (json_int_t)g->blocker, "state",
                                              blocker_state(g))
                                  : json_null());
+    ctl_json_set(object, "closed",
+                 g->gate != CB_GATE_OPEN ? json_pack("{s:s,s:I}", "cause", ctl_group_gate(g),
+                                                     "left_ms", (json_int_t)g->gate_left_ms)
+                                         : json_null());
     return object;
 }
 
@@ -93,7 +132,8 @@ static json_t *list_json(const struct wire_group_row *rows, uint32_t n)
 
 json_t *ctl_groups_json(const struct wire_tube_page *page)
 {
-    return json_pack("{s:o,s:o}", "largest",
+    return json_pack("{s:o,s:o,s:o}", "largest",
                      list_json(page->largest_groups, page->n_largest_groups), "blocked",
-                     list_json(page->blocked_groups, page->n_blocked_groups));
+                     list_json(page->blocked_groups, page->n_blocked_groups), "closed",
+                     list_json(page->closed_groups, page->n_closed_groups));
 }

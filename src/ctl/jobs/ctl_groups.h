@@ -10,10 +10,12 @@
 #include "common/base/cb_policy.h"
 #include "common/wire/wire_jobs.h"
 
-/* Both take the reply to a query for one tube, and show its largest and its blocked groups. */
+/* Both take the reply to a query for one tube, and show its largest, closed and blocked groups. */
 void ctl_groups_print(struct cb_buf *out, const struct wire_tube_page *page);
 json_t *ctl_groups_json(const struct wire_tube_page *page);
 
+/* Returns what has closed its gate, or NULL. */
+const char *ctl_group_gate(const struct wire_group_row *g);
 /* Appends a line such as "acme: 3 jobs, blocked for 5m00s by job 17 (buried)". */
 void ctl_group_print(struct cb_buf *out, const struct wire_group_row *g);
 /* Returns an object in which "text" is the escaped name. */

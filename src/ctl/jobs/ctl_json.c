@@ -89,7 +89,7 @@ json_t *ctl_json_tube(const struct wire_tube_row *tube)
     ctl_json_set_number(object, "failed", ctl_tube_failed(tube));
     ctl_json_set(object, "activity",
                  tube->activity.window_ms > 0 ? activity_json(&tube->activity) : json_null());
-    if (tube->groups.count > 0) {
+    if (tube->groups.count + tube->groups.paused > 0) {
         ctl_json_set(object, "groups", groups_json(&tube->groups));
     }
     ctl_json_set(object, "throttle",

@@ -55,6 +55,18 @@ CB_MUST_USE bool jobs_read(struct ctl_queue *q, uint64_t id, bool with_body, str
 /* 0 seconds resume the tube. After a success, `*warning` is NULL or a line for the user. */
 CB_MUST_USE bool
 jobs_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning);
+
+struct jobs_warnings {
+    const char *lines[4];
+    unsigned n;
+};
+
+/* The same for one of its groups. Needs `q->leader`. */
+CB_MUST_USE bool jobs_pause_group(struct ctl_queue *q,
+                                  const char *tube,
+                                  const char *group,
+                                  uint32_t seconds,
+                                  struct jobs_warnings *warnings);
 /* Takes priority, delay, ttr and body from `job`, and sets its id and `q->is_lost`. */
 CB_MUST_USE bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *job);
 

@@ -3,6 +3,7 @@
 #include "common/base/cb_caps.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_group.h"
 #include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
@@ -15,8 +16,15 @@ bool machine_give_head(const struct jsm *m,
     struct cb_buf pauses = CB_BUF_NULL;
     for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
         struct jsm_tube_view t;
-        if (jsm_read_tube(m, jsm_read_tube_name(m, i), &t) && t.pause_left_ns > 0) {
-            archive_pause_add(&pauses, &(struct archive_pause){t.name, wall_ns + t.pause_left_ns});
+        struct archive_pause p = {.tube = jsm_read_tube_name(m, i)};
+        if (jsm_read_tube(m, p.tube, &t) && t.pause_left_ns > 0) {
+            p.until_ns = wall_ns + t.pause_left_ns;
+            archive_pause_add(&pauses, &p);
+        }
+        uint64_t left_ns;
+        for (uint32_t k = 0; (p.group = jsm_read_group_pause(m, i, k, &left_ns)).len > 0; k++) {
+            p.until_ns = wall_ns + left_ns;
+            archive_pause_add(&pauses, &p);
         }
     }
     head.pauses = cb_buf_span(&pauses);
@@ -65,9 +73,9 @@ void machine_put_extras(struct cb_buf *out, struct cb_extras extras)
     /* A restore derives this from the job's counts. Without it, the copy needs no higher feature
      * level. */
     extras.open_runs = 0;
-    extras.version = 0; /* it counts the source's puts */
+    extras.version = extras.matches = 0; /* they count the source's puts */
     /* These only inform, and would keep earlier releases from reading the backup. */
-    extras.cause = 0;
+    extras.cause = extras.has_error = 0;
     extras.cause_age_ns = 0;
     cb_extras_put(out, &extras, JSM_LEVEL_MAX);
 }
@@ -171,7 +179,7 @@ static bool on_end(struct archive_sink *s, bool is_whole)
     struct machine_builder *b = CB_CONTAINER(s, struct machine_builder, sink);
     struct archive_pause p;
     for (struct cb_span rest = cb_buf_span(&b->pauses); archive_pause_next(&rest, &p);) {
-        jsm_seed_pause(b->machine, p.tube, archive_seconds_until(p.until_ns, b->now_ns),
+        jsm_seed_pause(b->machine, p.tube, p.group, archive_seconds_until(p.until_ns, b->now_ns),
                        CB_VERSION);
     }
     cb_buf_fini(&b->pauses);

@@ -82,14 +82,20 @@ static struct cb_span tube_name(const struct picker *p, uint64_t id)
     return cb_span_str(name != NULL ? name : SALVAGE_TUBE);
 }
 
+static void take_pause(struct picker *p, const struct jsm_salvaged *r, struct cb_span group)
+{
+    if (r->until_ns > p->stamp_ns && r->until_ns != JSM_NEVER) {
+        const struct archive_pause pause = {tube_name(p, r->id), to_wall(p, r->until_ns), group};
+        archive_pause_add(&p->v->pauses, &pause);
+    }
+}
+
 static void take_tube(struct picker *p, const struct jsm_salvaged *r, bool with_settings)
 {
     cb_map_put(&p->tubes, r->id, salvage_keep_name(p->v, r->name));
     if (with_settings) {
         cb_caps_put(&p->v->caps, &r->caps);
-    }
-    if (with_settings && r->until_ns > p->stamp_ns && r->until_ns != JSM_NEVER) {
-        archive_pause_add(&p->v->pauses, &(struct archive_pause){r->name, to_wall(p, r->until_ns)});
+        take_pause(p, r, CB_SPAN_NULL);
     }
 }
 
@@ -197,6 +203,8 @@ void salvage_take_records(struct salvage *v, bool with_jobs)
         struct jsm_salvaged r = jsm_salvage_record(key, cb_buf_span(&value));
         if (r.kind == JSM_SALVAGED_TUBE) {
             take_tube(&p, &r, with_jobs);
+        } else if (r.kind == JSM_SALVAGED_GROUP_PAUSE && with_jobs) {
+            take_pause(&p, &r, r.name);
         } else if (r.kind == JSM_SALVAGED_CONN && cb_map_get(&p.tubes, r.tube_id) != NULL) {
             salvage_use_tube(v, r.id, r.conn, cb_map_get(&p.tubes, r.tube_id));
         } else if (r.kind == JSM_SALVAGED_JOB) {

@@ -5,9 +5,11 @@
 #include <stdio.h>
 
 #include "common/base/cb_caps.h"
+#include "common/base/cb_group.h"
 #include "common/base/cb_policy.h"
 #include "common/base/cb_schedule.h"
 #include "common/base/cb_tube_name.h"
+#include "common/sys/cb_log.h"
 
 #define NAMED_BYTES_MAX                                                                            \
     400 /* limits the ids, patterns or schedules of one line; more ids get more lines */
@@ -20,9 +22,11 @@ static const char *const actions[CB_OP_END] = {[CB_OP_RAISE_NEXT_ID] = "raise-ne
                                                [CB_OP_SCHEDULES_SET] = "set-schedules",
                                                [CB_OP_SCHEDULE_STEP] = "run-schedule",
                                                [CB_OP_JOB_DELETE] = "delete",
+                                               [CB_OP_JOB_DELETE_REVISION] = "delete",
                                                [CB_OP_JOB_BURY] = "bury",
                                                [CB_OP_JOB_KICK] = "kick",
                                                [CB_OP_TUBE_PAUSE] = "pause",
+                                               [CB_OP_GROUP_PAUSE] = "pause-group",
                                                [CB_OP_NAMESPACE_CAPS] = "set-caps"};
 
 static const char *action_of(const struct cb_command *c)
@@ -33,7 +37,8 @@ static const char *action_of(const struct cb_command *c)
 
 static bool is_forced(const struct cb_command *c)
 {
-    return (c->op == CB_OP_JOB_DELETE || c->op == CB_OP_JOB_BURY || c->op == CB_OP_JOB_KICK) &&
+    return (c->op == CB_OP_JOB_DELETE || c->op == CB_OP_JOB_DELETE_REVISION ||
+            c->op == CB_OP_JOB_BURY || c->op == CB_OP_JOB_KICK) &&
            (c->count & JSM_STATE_BIT(CB_STATE_RESERVED)) != 0;
 }
 
@@ -41,7 +46,8 @@ static bool is_forced(const struct cb_command *c)
 static bool share_a_line(const struct cb_command *a, const struct cb_command *b)
 {
     return action_of(a) == action_of(b) && cb_span_eq(a->tube, b->tube) &&
-           cb_span_eq(a->note, b->note) && a->delay == b->delay && is_forced(a) == is_forced(b);
+           cb_span_eq(a->note, b->note) && a->delay == b->delay && is_forced(a) == is_forced(b) &&
+           (a->op != CB_OP_GROUP_PAUSE || cb_span_eq(a->body, b->body));
 }
 
 /* Names and patterns have neither spaces nor quotes. */
@@ -196,7 +202,12 @@ log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_comman
     }
     put_field(&line, "tube", c->op != CB_OP_NAMESPACE_CAPS ? c->tube : CB_SPAN_NULL);
     put_field(&line, "to", c->op == CB_OP_REDRIVE ? c->note : CB_SPAN_NULL);
-    if (c->op == CB_OP_TUBE_PAUSE) {
+    if (c->op == CB_OP_GROUP_PAUSE) {
+        char group[CB_GROUP_NAME_MAX + 1] = "";
+        memcpy(group, c->body.ptr, c->body.len);
+        cb_buf_printf(&line, " group=%s", cb_log_quote(group).text);
+    }
+    if (c->op == CB_OP_TUBE_PAUSE || c->op == CB_OP_GROUP_PAUSE) {
         cb_buf_printf(&line, " seconds=%" PRIu32, c->delay);
     } else if (list.n > 0) {
         cb_buf_printf(&line, " count=%" PRIu32, list.n);

@@ -40,6 +40,8 @@ static struct wire_group_row group_row(const struct proposer_reading *r,
         .reserved = g->reserved,
         .blocker = g->blocker,
         .blocker_state = g->blocker_state,
+        .gate = g->gate,
+        .gate_left_ms = left_ms(r, g->gate_left_ns),
         .blocked_ms = g->blocker != 0 ? (g->blocked_ns + r->elapsed_ns) / CB_NS_PER_MS : 0,
     };
 }
@@ -56,6 +58,22 @@ static uint32_t top_groups(const struct proposer_reading *r,
         rows[i] = group_row(r, &views[i]);
     }
     return n;
+}
+
+/* A paused group may have no job, so no other list would show it. */
+static void
+add_closed_groups(struct wire_tube_page *page, const struct proposer_reading *r, uint32_t tube)
+{
+    struct jsm_group_view views[WIRE_CLOSED_ROWS_MAX];
+    uint32_t n_paused = jsm_read_top_groups(r->machine, tube, JSM_GROUPS_PAUSED, views,
+                                            WIRE_CLOSED_ROWS_MAX - WIRE_GROUP_ROWS_MAX);
+    uint32_t n = n_paused + jsm_read_top_groups(r->machine, tube, JSM_GROUPS_CLOSED,
+                                                views + n_paused, WIRE_GROUP_ROWS_MAX);
+    for (uint32_t i = 0; i < n; i++) {
+        if (i < n_paused || views[i].gate != CB_GATE_PAUSE) {
+            page->closed_groups[page->n_closed_groups++] = group_row(r, &views[i]);
+        }
+    }
 }
 
 /* Leaves the name out, because a page of jobs can outlive the group. */
@@ -127,6 +145,8 @@ static void add_tube(struct wire_tube_page *page,
         .groups = {.count = g.groups,
                    .throttled = g.throttled,
                    .blocked = g.blocked,
+                   .closed = g.closed,
+                   .paused = g.paused,
                    .jobs = g.jobs,
                    .blocked_ms = g.blocked > 0 ? (g.blocked_ns + r->elapsed_ns) / CB_NS_PER_MS : 0},
         .ready = t.ready,
@@ -215,6 +235,7 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
             page.n_largest_groups = top_groups(r, t.place, JSM_GROUPS_LARGEST, page.largest_groups);
             page.n_blocked_groups =
                 top_groups(r, t.place, JSM_GROUPS_BLOCKED_LONGEST, page.blocked_groups);
+            add_closed_groups(&page, r, t.place);
         } else if (q->with_origins) {
             (void)add_origin(&origins, cb_span_str(q->tube));
         }

@@ -31,8 +31,7 @@ struct jsm_event {
 typedef void (*jsm_event_fn)(void *data, const struct jsm_event *event);
 
 void jsm_set_listener(struct jsm *m, jsm_event_fn fn, void *data);
-/* Returns how many error texts came from a connection that had not held the job last. The count is
- * not replicated. */
+/* Returns how many error texts were dropped for their sender. The count is not replicated. */
 uint64_t jsm_read_foreign_errors(const struct jsm *m);
 
 #endif

@@ -5,16 +5,19 @@
 #ifndef CB_NODE_JSM_JSM_GROUP_H
 #define CB_NODE_JSM_JSM_GROUP_H
 
+#include "common/base/cb_group.h"
 #include "node/jsm/jsm.h"
 
 /* Limits the work of jsm_read_top_groups. */
 #define JSM_TOP_GROUPS_MAX 100
 
-/* A group is throttled if it has ready jobs, but its limit or order lets none run now. That is
- * normal. An ordered group is blocked if jobs wait behind one that is reserved, buried or being
+/* A group is throttled if it has ready jobs, but its limit, order or gate lets none run now. That
+ * is normal. An ordered group is blocked if jobs wait behind one that is reserved, buried or being
  * retried. */
 struct jsm_groups_view {
     uint64_t groups, throttled, blocked;
+    uint64_t closed;     /* that have ready jobs behind a closed gate */
+    uint64_t paused;     /* by an operator, with or without jobs */
     uint64_t jobs;       /* that have a group */
     uint64_t blocked_ns; /* the longest */
     bool is_throttled;   /* all ready jobs of the tube are in throttled groups */
@@ -27,9 +30,16 @@ struct jsm_group_view {
     uint64_t blocker; /* the job that blocks it, or 0 */
     enum cb_state blocker_state;
     uint64_t blocked_ns; /* since that job's first attempt */
+    enum cb_gate gate;
+    uint64_t gate_left_ns;
 };
 
-enum jsm_group_order { JSM_GROUPS_LARGEST, JSM_GROUPS_BLOCKED_LONGEST };
+enum jsm_group_order {
+    JSM_GROUPS_LARGEST,
+    JSM_GROUPS_BLOCKED_LONGEST,
+    JSM_GROUPS_CLOSED, /* with the most ready jobs first */
+    JSM_GROUPS_PAUSED,
+};
 
 /* In all of these, `tube` is the `place` of a struct jsm_tube_view. */
 struct jsm_groups_view jsm_read_groups(const struct jsm *m, uint32_t tube);
@@ -44,6 +54,10 @@ uint32_t jsm_read_top_groups(const struct jsm *m,
                              enum jsm_group_order order,
                              struct jsm_group_view *out,
                              uint32_t max);
+/* Returns the group of the tube's i-th pause, in no order; or an empty span after the last. It also
+ * returns pauses that have no effect because the tube lacks `group`. */
+struct cb_span
+jsm_read_group_pause(const struct jsm *m, uint32_t tube, uint32_t i, uint64_t *left_ns);
 
 /* Returns true if `ordered` keeps this job from expiring now, or would if it were set. */
 bool jsm_read_is_behind(const struct jsm *m, uint64_t id);

@@ -28,7 +28,7 @@ struct jsm_memory {
     uint64_t jobs;                  /* with their bodies and tubes, and everything else */
     struct jsm_kept_use watches;    /* connections, and the tubes that they use and watch */
     struct jsm_kept_use remembered; /* the puts of dedup-window and resend-window */
-    struct jsm_kept_use idle_tubes; /* the tubes that exist only for their rates */
+    struct jsm_kept_use idle_tubes; /* the tubes that exist only for their rates, and gates */
     uint64_t cached_bodies;         /* the bytes in `jobs` that the body cache can evict */
     uint64_t large_bodies;          /* the same if no body were evicted */
     uint64_t reusable;              /* the bytes in `jobs` that are free, but only for new jobs */

@@ -25,8 +25,12 @@ void jsm_seed_evict(struct jsm *m, uint64_t id);
 /* Raises the feature level to at least `level`, which the program `version` supports. Call it
  * before a job with extras. The next four functions call it themselves. */
 void jsm_seed_level(struct jsm *m, uint32_t level, const char *version);
-/* Pauses a tube as a restore does, also if it has no job. */
-void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds, const char *version);
+/* Pauses a group, or the tube if `group` is empty, as a restore does, also if it has no job. */
+void jsm_seed_pause(struct jsm *m,
+                    struct cb_span tube,
+                    struct cb_span group,
+                    uint32_t seconds,
+                    const char *version);
 /* Sets a valid set of policies. Only the jobs that are seeded afterwards get unique keys. */
 void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version);
 /* Sets a valid list of cb_caps.h. Call it after the policies and schedules, of which a machine with

@@ -1,6 +1,6 @@
 /* Reads the jobs of a stored state one at a time, in memory that does not grow with their number.
  *
- * Its machine gets the tubes, the clients, the policies and the schedules. All other records only
+ * Its machine gets the tubes, pauses, clients, policies and schedules. All other records only
  * count toward the digest, so a stream checks less than a load does.
  * Owns:     the machine, which can only be read.
  * Threads:  one.

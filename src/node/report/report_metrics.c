@@ -77,7 +77,7 @@ static void write_history(const struct report *r, struct cb_buf *out)
         "queue needed its space.",
         counters.restarts);
     metrics_counter_of(out, "coolbeans_error_texts_ignored_total",
-                       "Error texts from a connection that had not held the job last.",
+                       "Error texts that did not come from the job's worker.",
                        jsm_read_foreign_errors(core_machine(r->core)));
 }
 

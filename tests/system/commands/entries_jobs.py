@@ -141,6 +141,20 @@ class PauseUnknown(Pause):
         expect(self.c, self.name, self.ready, self.buried, self.delayed)
 
 
+class PauseGroup(Pause):
+    def __init__(self, c, way):
+        super().__init__(c, way)
+        c.tool("policy", "set", self.name, "group=json:tenant", c.via_nodes)
+
+    def arguments(self, nth):
+        return [self.name, "1h", "--group=acme", self.c.via_nodes]
+
+    def verify(self, results):
+        [group] = self.c.tool.json("policy", "show", self.name, self.c.via_nodes)["groups"]["closed"]
+        check(3_000_000 < group["closed"]["left_ms"] <= 3_600_000, "the group is not paused for an hour")
+        expect(self.c, self.name, self.ready, self.buried, self.delayed)
+
+
 class Clear(WithJobs):
     command, each = "clear", 600
 
@@ -195,5 +209,5 @@ class Bench(Entry):
         check(left == 0 or any(result.code == KILLED for result in results), f"{left} jobs are left in {tubes}")
 
 
-ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, Clear, Dashboard,
+ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, PauseGroup, Clear, Dashboard,
            DashboardRetry, Bench]

@@ -156,6 +156,9 @@ def groups(options):
     with reader(options) as r:
         r.follow("groups.md#let-tenants-take-turns", 1)
         r.follow("groups.md#let-tenants-take-turns", 2)
+        r.follow("groups.md#limit-each-tenants-rate")
+        r.follow("groups.md#honor-retry-after")
+        r.follow("groups.md#pause-one-tenant")
         r.follow("groups.md#keep-the-order-for-each-account")
         first, _ = (r.put("ledger", b'{"account":"acme"}') for _ in range(2))
         equal(r.fail(first, 10)["state"], "buried", "a job after its last attempt")

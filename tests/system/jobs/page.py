@@ -330,6 +330,14 @@ def unblocking(page, client, tool, url):
     client.delete(blocker)
     page.sees("#groups-note", "0 blocked")
     client.delete(blocker + 1)
+    job = client.put(b'{"g":"a & <b>"}')
+    page.sees("#group-rows", "a & <b>")
+    for verb, paused in ("Pause", ["a & <b>"]), ("Resume", []):
+        page.sees("#group-rows td:last-child", verb)
+        page.find("#group-rows td:last-child button").click()
+        agree(page, verb, f"{verb}d")
+        equal([group["name"] for group in tool.json("policy", "show", "ledger")["groups"]["closed"]], paused, verb)
+    client.delete(job)
 
 
 def dashboard(options):

@@ -82,16 +82,18 @@ OPERATIONS = {
     "JOB_KICK": [JOB, {**JOB, 16: 1}],
     "REDRIVE": [{4: "{id}", 10: "{tube}"}, {4: "{id}", 10: "{tube}", 21: "blog/mail"}],
     "TUBE_PAUSE": [{10: "{tube}", 6: 600}],
+    "GROUP_PAUSE": [{10: "{tube}", 11: "g", 6: 600}],
     "POLICIES_SET": [{14: version} for version in range(20)],
     "SCHEDULES_SET": [{14: version} for version in range(9)],
     "SCHEDULE_STEP": [],  # see `schedule run`
 }
 # What a forbidden operation needs in order to be valid.
-VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE_CAPS": {10: "shop"}}
+VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE_CAPS": {10: "shop"},
+         "LOAD_GROUP_PAUSE": {10: "mail", 11: "g"}, "JOB_DELETE_REVISION": {10: "mail"}}
 TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
           "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job",
-          "unfinished", "retry-count", "retry", "bury-count", "bury", "take"}
+          "unfinished", "retry-count", "retry", "bury-count", "bury", "take", "pause-group"}
 OUTSIDE = f"{SECRET}-letters"  # the operator's dead-letter tube
 TAILS_MAX = 32  # JOBS_READERS_MAX
 
@@ -123,8 +125,8 @@ def neighbor(c, worker, ids):
     """Returns all that a team could have changed."""
     jobs = [{key: stats[key] for key in ("tube", "state", "kicks", "buries")}
             for stats in map(worker.stats_job, ids[:3] + ids[4:])]
-    tubes = [(t["name"], t["puts"], t["ready"], t["pause_left_ms"]) for t in c.tool.json("tubes")["tubes"]
-             if not t["name"].startswith("shop/")]
+    tubes = [(t["name"], t["puts"], t["ready"], t["pause_left_ms"], t.get("groups"))
+             for t in c.tool.json("tubes")["tubes"] if not t["name"].startswith("shop/")]
     policies = [line for line in c.tool.text("policy", "export").splitlines() if not line.startswith("shop/")]
     return jobs, tubes, policies, c.tool.text("schedule", "export", "--namespace", "blog")
 
@@ -193,7 +195,8 @@ def routes(team, ids):
     equal({name for _, name in found} - ROUTES, set(), "routes without a stated behavior")
     with team.dashboard() as url:
         for method, name in found:
-            for query in [f"id={job}&tube=mail&time=60" for job in ids] + ["condition=failed"]:
+            group = "&group=g" * (name == "pause-group")
+            for query in [f"id={job}&tube=mail&time=60{group}" for job in ids] + ["condition=failed"]:
                 try:
                     reply = DIRECT.open(urllib.request.Request(f"{url}{name}?{query}", method=method), timeout=30)
                 except urllib.error.HTTPError as error:

@@ -1,6 +1,8 @@
 cb_system_test(commands e2e)
 cb_system_test(clients e2e)
 cb_system_test(groups e2e)
+cb_system_test(gates e2e)
+cb_system_test(webhooks long)
 cb_system_test(resends long)
 cb_system_test(resends_long long SCRIPT resends.py TIMEOUT 1800 ARGS --long)
 cb_system_test(scale long ALONE TIMEOUT 900)

@@ -151,6 +151,8 @@ def go_on_with(options, path):
             stored_policies.use(c, NEXT_ID, has_level(path, 7))
         if has_level(path, 7):
             stored_policies.use_level_7(c)
+        if has_level(path, 8):
+            stored_policies.check_gates(c, "pause", "group-backoff", "group-rate")
         use(client)
 
 
@@ -166,6 +168,8 @@ def one_node_of_it_is_recovered(options):
         c.names = ["n1"]
         with c:
             look(c.client(), path, pause=range(MAX // 2, MAX + 1))  # what is left of it
+            if has_level(path, 8):
+                stored_policies.check_gates(c, "pause")
 
 
 def kill_at_its_first_start(c, name, rng):

@@ -1,4 +1,4 @@
-"""What stored.py --make adds for feature levels 6 and 7, and how it must behave later."""
+"""What stored.py --make adds for feature levels 6 to 8, and how it must behave later."""
 
 import select
 import time
@@ -14,9 +14,10 @@ POLICIES = {
     "lost": ["unique=body"],
     "slow": ["rate=1/5s"],
     "ledger": ["group=json:id", "ordered=yes", "turns=no"],
+    "gated": ["group=json:0", f"group-rate=1/{LONGEST}", f"group-backoff={LONGEST}"],
 }
 REMEMBERED, IN_DOUBT, RECEIVED, WAITING, ABANDONED = range(1, 6)
-FIRST_IDS, LAST_IDS = 5, 2  # the job ids that fill_first and fill_last take
+FIRST_IDS, LAST_IDS = 7, 2  # the job ids that fill_first and fill_last take
 READY = 2  # WAITING and ABANDONED
 
 
@@ -59,6 +60,11 @@ def fill_first(c):
         worker.reserve_job(ABANDONED)
     with c.client() as client:
         until("the worker's end", PATIENCE_S, lambda: client.stats_job(ABANDONED)["state"] == "ready")
+        client.delete(client.reserve_job(put(c, "gated", b'["group-rate"]'))[0])
+        job = client.reserve_job(put(c, "gated", b'["group-backoff"]'))[0]
+        client.release(job, delay=2**31)
+        client.delete(job)
+    c.tool("pause", "gated", LONGEST, "--group=pause", c.via_nodes)
 
 
 def fill_last(c):
@@ -81,6 +87,14 @@ def use_level_7(c):
         client.release(WAITING)
         client.use("latest")
         equal(client.peek_state("ready")[0], newer, "the job that is left after the retry of a stored one")
+
+
+def check_gates(c, *causes):
+    """Each stored gate is named after what has closed it."""
+    for cause in causes:
+        put(c, "gated", b'["%s"]' % cause.encode())
+    groups = c.tool.json("policy", "show", "gated", c.via_nodes)["groups"]["closed"]
+    equal({g["name"]: g["closed"]["cause"] for g in groups}, dict(zip(causes, causes)), "the closed groups")
 
 
 def use(c, next_id, reports_arrival):

@@ -3,6 +3,7 @@
 #include "common/base/cb_extras.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_load.h"
 
 /* A batch is sent when it has this many jobs, or this many bytes of tube names and bodies. */
@@ -36,12 +37,26 @@ static bool flush(struct fill *f)
     return ok;
 }
 
+bool fill_drops_pause(const struct archive_pause *pause)
+{
+    if (pause->group.len > 0) {
+        fprintf(stderr,
+                "warning: the pause of a group of %.*s is not restored; that needs access to nodes "
+                "with feature level 8\n",
+                CTL_TEXT(pause->tube));
+    }
+    return pause->group.len > 0;
+}
+
 static bool on_begin(struct archive_sink *s, const struct archive_head *head)
 {
     struct fill *f = CB_CONTAINER(s, struct fill, sink);
     struct archive_pause pause;
     bool ok = true;
     for (struct cb_span rest = head->pauses; ok && archive_pause_next(&rest, &pause);) {
+        if (f->config.drops_gates && fill_drops_pause(&pause)) {
+            pause = (struct archive_pause){.tube = pause.tube}; /* it still takes its position */
+        }
         ok = ++f->position <= f->config.loaded ||
              ctl_load_pause(f->config.leader, f->config.source, f->position, &pause);
     }

@@ -13,11 +13,13 @@
 struct fill_config {
     struct ctl_leader *leader;
     uint64_t source;
-    uint64_t first;    /* the position of the first pause or job */
-    uint64_t loaded;   /* positions up to this one are not sent */
-    bool drops_groups; /* the cluster is too old to store them */
+    uint64_t first;                 /* the position of the first pause or job */
+    uint64_t loaded;                /* positions up to this one are not sent */
+    bool drops_groups, drops_gates; /* the cluster is too old to store them */
 };
 
 struct archive_sink *fill_sink(const struct fill_config *config);
+/* For a target without gates. Returns true, after a warning, if this is a group's pause. */
+bool fill_drops_pause(const struct archive_pause *pause);
 
 #endif

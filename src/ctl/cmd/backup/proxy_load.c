@@ -11,6 +11,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_proxy.h"
 #include "ctl/client/ctl_resolve.h"
+#include "ctl/cmd/backup/fill.h"
 #include "ctl/cmd/backup/load_policies.h"
 
 /* A batch is written before its replies are read, so it must fit into a proxy's pipeline. */
@@ -221,6 +222,9 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
     struct archive_pause p;
     bool ok = true;
     while (ok && archive_pause_next(&rest, &p)) { /* watching creates the tube */
+        if (fill_drops_pause(&p)) {
+            continue;
+        }
         cb_buf_printf(&l->commands, "watch %.*s\r\npause-tube %.*s %u\r\n", CTL_TEXT(p.tube),
                       CTL_TEXT(p.tube), seconds_until(p.until_ns));
         /* A server that knows this command also keeps the pause of a tube that becomes empty. */

@@ -148,6 +148,19 @@ static json_t *post_pause(struct ctl_queue *q, const struct dashboard_args *a)
                                                         : NULL;
 }
 
+static json_t *post_pause_group(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    struct jobs_warnings warnings = {0};
+    if (!jobs_pause_group(q, a->tube, a->group, a->seconds, &warnings)) {
+        return NULL;
+    }
+    json_t *list = json_array();
+    for (unsigned i = 0; i < warnings.n; i++) {
+        json_array_append_new(list, json_string(warnings.lines[i]));
+    }
+    return json_pack("{s:o}", "warnings", list);
+}
+
 /* ---- requests ---- */
 
 static const struct route {
@@ -179,6 +192,7 @@ static const struct route {
     {"POST", "kick", post_job, .op = CB_OP_JOB_KICK},
     {"POST", "kick-buried", post_kick_buried, .needs_tube = true},
     {"POST", "pause", post_pause, .needs_tube = true},
+    {"POST", "pause-group", post_pause_group, .needs_tube = true},
     {"POST", "clear", dashboard_post_batch, .op = CB_OP_JOB_DELETE},
     {"POST", "redrive", dashboard_post_batch, .op = CB_OP_REDRIVE},
     {"POST", "redrive-job", post_job, .op = CB_OP_REDRIVE},
@@ -260,6 +274,10 @@ static struct path describe_target(const struct route *route, const struct dashb
     if (route->answer == dashboard_post_batch) {
         return dashboard_selection_describe(a->list);
     }
+    if (route->answer == post_pause_group) {
+        return files_path("tube=%s group=%s seconds=%" PRIu32, a->tube, cb_log_quote(a->group).text,
+                          a->seconds);
+    }
     if (route->answer == post_pause) {
         return files_path("tube=%s seconds=%" PRIu32, a->tube, a->seconds);
     }
@@ -315,7 +333,9 @@ static unsigned answer_call(struct dashboard_args *a, struct cb_buf *body)
         return 403;
     }
     if (!read_args(a->call->request, a, body) ||
-        (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body))) {
+        (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body)) ||
+        (route->answer == post_pause_group && a->group == NULL &&
+         !CB_FAIL(body, "the request has no group"))) {
         return 400;
     }
     a->op = route->op;

@@ -1,36 +1,53 @@
-// The blocked and the largest groups of the chosen tube.
+// The blocked, the closed and the largest groups of the chosen tube.
 
-import { action } from "./page_dialogs.js";
+import { action, agrees } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { openJob } from "./page_job.js";
 import { linkTo } from "./page_links.js";
 import { api, view } from "./page_state.js";
 import { count, number, time } from "./page_text.js";
 
-function drawGroup(row, { name, text, jobs, reserved, blocker, blocked_ms }) {
+async function pauseOrResume(group, text, isPaused) {
+  const { tube } = view;
+  const [verb, effect] = isPaused ? ["Resume", "Workers get its jobs again."] : ["Pause", "Workers get none of its jobs. Other groups continue."];
+  const target = `the group ${text} of ${tube}`;
+  if (await agrees(verb, target, effect)) {
+    const { warnings } = await api("POST", "pause-group", { tube, group, time: isPaused ? 0 : $("pause-time").value });
+    return [`${verb}d ${target}.`, ...warnings.map((warning) => `Warning: ${warning}.`)].join(" ");
+  }
+}
+
+function drawGroup(row, { name, text, jobs, reserved, closed, blocker, blocked_ms }) {
+  const isPaused = closed?.cause === "pause";
   fill(row, {
     text,
     jobs: number(jobs),
     reserved: number(reserved),
+    cause: closed?.cause.replace("group-", "") ?? "",
+    left: closed ? time(closed.left_ms) : "–",
+    verb: isPaused ? "Resume" : "Pause",
     blocked: blocker ? time(blocked_ms) : "–",
     id: blocker?.id ?? "",
     state: blocker?.state ?? "",
   });
   Object.assign(row, { title: text, className: blocker?.state ?? "" });
   if (name) row.querySelector("a").href = linkTo(view.tube, { group: name }); // an address cannot hold other bytes
-  Object.assign(row.querySelector("button"), { hidden: !blocker, onclick: action(() => openJob(blocker.id)) });
+  const [job, pause] = row.querySelectorAll("button");
+  Object.assign(job, { hidden: !blocker, onclick: action(() => openJob(blocker.id)) });
+  Object.assign(pause, { hidden: !name, onclick: action(() => pauseOrResume(name, text, isPaused)) });
 }
 
 function draw({ chosen }, lists) {
   $("groups").hidden = !lists;
   if (!lists) return;
-  const groups = new Map([...lists.blocked, ...lists.largest].map((group) => [group.text, group]));
+  const groups = new Map([...lists.blocked, ...lists.largest, ...lists.closed].map((group) => [group.text, group]));
   drawRows($("group-rows"), "group-row", [...groups.values()], (group) => group.text, drawGroup);
-  const { count: total, blocked, jobs } = chosen.groups;
+  const { count: total, blocked, closed, jobs } = chosen.groups;
   const ungrouped = chosen.ready + chosen.reserved + chosen.delayed + chosen.buried - jobs;
   const notes = [
     `${count(total, "group")}, ${number(blocked)} blocked.`,
-    total > groups.size && "The longest blocked and the largest are shown.",
+    closed && `${number(closed)} closed with ready jobs.`,
+    total > groups.size && "The paused, the longest blocked and the largest are shown.",
     ungrouped && `${count(ungrouped, "job")} without a group.`,
   ];
   setText($("groups-note"), notes.filter(Boolean).join(" "));

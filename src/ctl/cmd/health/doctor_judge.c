@@ -136,8 +136,8 @@ static void judge_quotas(const struct visit *v, const struct doctor_member *lead
     }
     if (is_quota_used(leader->idle_tubes, leader->idle_tubes_limit)) {
         found(v, &check_rates_forgotten,
-              "%" PRIu64 " of at most %" PRIu64 " empty tubes keep a rate", leader->idle_tubes,
-              leader->idle_tubes_limit);
+              "%" PRIu64 " of at most %" PRIu64 " groups and empty tubes keep a rate",
+              leader->idle_tubes, leader->idle_tubes_limit);
     }
 }
 

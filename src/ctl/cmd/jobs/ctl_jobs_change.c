@@ -260,6 +260,29 @@ const struct cli_command cmd_kick = {
 
 /* ---- pause ---- */
 
+static bool pause_tube(struct cli *cli, const char *tube, uint32_t seconds)
+{
+    struct ctl_queue *q = ctl_queue_open(cli, NULL);
+    const char *warning = NULL;
+    bool ok = q != NULL && jobs_pause(q, tube, seconds, &warning);
+    if (ok && warning != NULL) {
+        fprintf(stderr, "warning: %s: %s\n", tube, warning);
+    }
+    return ok;
+}
+
+static bool pause_group(struct cli *cli, const char *tube, const char *group, uint32_t seconds)
+{
+    cli->needs = CLI_NODES;
+    struct ctl_queue *q = ctl_queue_open(cli, NULL);
+    struct jobs_warnings warnings = {0};
+    bool ok = q != NULL && jobs_pause_group(q, tube, group, seconds, &warnings);
+    for (unsigned i = 0; ok && i < warnings.n; i++) {
+        fprintf(stderr, "warning: %s: %s\n", tube, warnings.lines[i]);
+    }
+    return ok;
+}
+
 static enum cli_exit run_pause(struct cli *cli)
 {
     const char *tube = cli->operands[0];
@@ -268,41 +291,49 @@ static enum cli_exit run_pause(struct cli *cli)
         !ctl_text_read_seconds(cli->operands[1], &seconds, &cli->error)) {
         return CLI_USAGE;
     }
-    struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    const char *warning = NULL;
-    if (q == NULL || !jobs_pause(q, tube, seconds, &warning)) {
+    const char *group = ((const struct change_options *)cli->options)->selection.group;
+    if (group != NULL ? !pause_group(cli, tube, group, seconds) : !pause_tube(cli, tube, seconds)) {
         return CLI_FAILED;
-    }
-    if (warning != NULL) {
-        fprintf(stderr, "warning: %s: %s\n", tube, warning);
     }
     uint64_t ms = (uint64_t)seconds * 1000;
     if (cli->json) {
         cli_print_json(cli, ctl_json_count("pause_left_ms", ms));
-    } else if (seconds > 0) {
-        cb_buf_printf(&cli->out, "paused %s for %s\n", tube, ctl_text_time(ms).text);
-    } else {
-        cb_buf_printf(&cli->out, "resumed %s\n", tube);
+        return CLI_DONE;
     }
+    cb_buf_append_str(&cli->out, seconds > 0 ? "paused " : "resumed ");
+    if (group != NULL) {
+        cb_buf_append_str(&cli->out, "the group ");
+        ctl_text_escape(&cli->out, cb_span_str(group), SIZE_MAX);
+        cb_buf_append_str(&cli->out, " of ");
+    }
+    cb_buf_printf(&cli->out, "%s%s%s\n", tube, seconds > 0 ? " for " : "",
+                  seconds > 0 ? ctl_text_time(ms).text : "");
     return CLI_DONE;
 }
+
+static const struct cb_option pause_flags[] = {
+    {CLI_OPTION(change_options, selection.group, "group", STRING, "VALUE"),
+     .help = "only the jobs of this group; needs access to the nodes"},
+};
 
 const struct cli_command cmd_pause = {
     .name = "pause",
     .operands = "TUBE TIME",
     .least = 2,
     .most = 2,
-    .summary = "pause or resume a tube",
+    .summary = "pause or resume a tube or a group",
     .description = "Stops workers from reserving a tube's jobs for TIME (90s, 15m, 2h, 7d). A TIME "
                    "of 0 resumes the tube. The pause also holds for a tube that is empty or does "
                    "not exist yet.",
     .examples = "coolbeans pause emails 15m\n"
-                "coolbeans pause emails 0",
+                "coolbeans pause emails 0\n"
+                "coolbeans pause webhooks 1h --group acme",
     .effect = CLI_CHANGES,
     .scope = CLI_SCOPED,
     .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_PREFERS_NODES,
     .timeout = "5s",
     .has_json = true,
+    CLI_OPTIONS(change_options, pause_flags),
     .run = run_pause,
 };
 

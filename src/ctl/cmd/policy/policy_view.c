@@ -254,7 +254,7 @@ const struct cli_command cmd_policy_show = {
     .summary = "show a tube's policy and why its jobs wait",
     .description =
         "Shows each key that applies to TUBE with the pattern that supplies it, the "
-        "actions of those patterns, why the tube's ready jobs wait, and its largest and its "
+        "actions of those patterns, why the tube's ready jobs wait, and its largest, closed and "
         "blocked groups. It prints a warning for keys that cannot work together. The tube need not "
         "exist.",
     .examples = "coolbeans policy show mail-eu",

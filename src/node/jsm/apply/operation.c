@@ -2,6 +2,7 @@
  * idempotent instead. */
 #include "node/jsm/apply/apply.h"
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/gate.h"
 #include "node/jsm/features/lease.h"
 #include "node/jsm/features/operator.h"
 #include "node/jsm/features/pause.h"
@@ -22,6 +23,7 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
     case CB_OP_LOAD_BEGIN:
         return jsm_source_begin(m, cmd);
     case CB_OP_LOAD_PAUSE:
+    case CB_OP_LOAD_GROUP_PAUSE:
     case CB_OP_LOAD_JOB:
         return jsm_source_load(m, cmd);
     case CB_OP_POLICIES_SET:
@@ -29,11 +31,14 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
     case CB_OP_REDRIVE:
         return jsm_redrive(m, cmd);
     case CB_OP_JOB_DELETE:
+    case CB_OP_JOB_DELETE_REVISION:
     case CB_OP_JOB_BURY:
     case CB_OP_JOB_KICK:
         return jsm_operator_change_job(m, cmd);
     case CB_OP_TUBE_PAUSE:
         return jsm_pause_operate(m, cmd);
+    case CB_OP_GROUP_PAUSE:
+        return jsm_gate_pause(m, cmd);
     case CB_OP_NAMESPACE_CAPS:
         return jsm_caps_set(m, cmd);
     case CB_OP_SCHEDULES_SET:

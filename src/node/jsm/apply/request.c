@@ -2,6 +2,7 @@
 #include "node/jsm/apply/apply.h"
 #include "node/jsm/features/activity.h"
 #include "node/jsm/features/event.h"
+#include "node/jsm/features/failure.h"
 #include "node/jsm/features/namespace.h"
 #include "node/jsm/features/pause.h"
 #include "node/jsm/features/window.h"
@@ -70,6 +71,7 @@ static void apply_to_conn(struct jsm_conn *c, uint64_t number, const struct cb_c
         return;
     case CB_OP_JOB_ERROR:
         jsm_event_error(c, cmd);
+        jsm_failure_note_error(c, cmd->id);
         jsm_activity_note_error(c, cmd->id);
         return;
     case CB_OP_RESERVE_AHEAD:

@@ -2,6 +2,7 @@
 
 #include "common/base/cb_caps.h"
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/gate.h"
 #include "node/jsm/features/pause.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
@@ -58,9 +59,13 @@ void jsm_seed_evict(struct jsm *m, uint64_t id)
     jsm_body_evict(m, j);
 }
 
-void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds, const char *version)
+void jsm_seed_pause(
+    struct jsm *m, struct cb_span tube, struct cb_span group, uint32_t seconds, const char *version)
 {
-    if (seconds > 0) {
+    if (seconds > 0 && group.len > 0) {
+        jsm_seed_level(m, cb_op_specs[CB_OP_LOAD_GROUP_PAUSE].level, version);
+        jsm_gate_restore(m, tube, group, seconds);
+    } else if (seconds > 0) {
         jsm_seed_level(m, cb_op_specs[CB_OP_LOAD_PAUSE].level, version);
         jsm_pause_restore(m, tube, seconds);
     }

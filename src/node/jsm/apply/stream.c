@@ -1,5 +1,6 @@
 #include "node/jsm/jsm_stream.h"
 
+#include "node/jsm/jsm_salvage.h"
 #include "node/jsm/jsm_seed.h"
 #include "node/jsm/records/records.h"
 #include "node/jsm/seam/seam.h"
@@ -52,7 +53,8 @@ bool jsm_stream_record(struct jsm_stream *s,
         jsm_view_job(m, &placed, out);
         return true;
     }
-    if (is_loaded[kind]) {
+    if (is_loaded[kind] || (kind == JSM_RECORD_GATE &&
+                            jsm_salvage_record(key, value).kind == JSM_SALVAGED_GROUP_PAUSE)) {
         return jsm_load_record(m, key, value) == JSM_LOAD_OK;
     }
     struct jsm_load l = {.m = m, .a = numbers.a, .hash = jsm_record_hash(key, value)};

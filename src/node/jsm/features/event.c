@@ -152,6 +152,12 @@ void jsm_event_job_deleted(const struct jsm_job *j, enum jsm_transition why)
     l->deleter = NULL;
 }
 
+/* A connection that held the job earlier means that earlier run. */
+static bool means_last_run(const struct jsm_conn *c, const struct jsm_job *j)
+{
+    return held_last(c, j) || (c->latest_job != j->id && jsm_failure_may_report(c, j));
+}
+
 void jsm_event_error(const struct jsm_conn *c, const struct cb_command *cmd)
 {
     const struct jsm *m = c->session->machine;
@@ -159,7 +165,7 @@ void jsm_event_error(const struct jsm_conn *c, const struct cb_command *cmd)
     if (cmd->body.len == 0) {
         return; /* the leader has left it out */
     }
-    if (j != NULL ? !held_last(c, j) : c->latest_job != cmd->id) {
+    if (j != NULL ? !means_last_run(c, j) : c->latest_job != cmd->id) {
         m->listener->foreign_errors++;
         return;
     }

@@ -50,6 +50,25 @@ void jsm_failure_record(struct jsm_job *j, uint32_t cause)
     }
 }
 
+/* Some libraries hide the worker's connection. The sender uses the tube for errors, whose name has
+ * its namespace. */
+bool jsm_failure_may_report(const struct jsm_conn *c, const struct jsm_job *j)
+{
+    return jsm_job_state(j) == CB_STATE_RESERVED && j->holder->session == c->session &&
+           (j->holder == c ||
+            cb_namespace_contains(cb_namespace_of(jsm_tube_name(c->used)), jsm_tube_name(j->tube)));
+}
+
+void jsm_failure_note_error(const struct jsm_conn *c, uint64_t id)
+{
+    struct jsm *m = c->session->machine;
+    struct jsm_job *j = jsm_job_get(m, id);
+    if (j != NULL && jsm_has(m, JSM_RULE_STORED_ERRORS) && jsm_failure_may_report(c, j)) {
+        jsm_extras_edit(j)->has_error = 1;
+        jsm_mark(m, &j->stored);
+    }
+}
+
 void jsm_failure_set_origin(struct jsm_job *j, struct cb_span name)
 {
     struct jsm_extras *x = jsm_extras_edit(j);

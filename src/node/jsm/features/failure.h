@@ -1,7 +1,7 @@
 /* Why a job was last set back, where a dead letter came from, and an index of the failed and
  * retrying jobs of all tubes. The index follows the records, and no result depends on it.
  *
- * Owns:     a job's `cause`, `cause_age_ns` and `origin`; the index.
+ * Owns:     a job's `cause`, `cause_age_ns`, `has_error` and `origin`; the index.
  * Threads:  one. */
 #ifndef CB_NODE_JSM_FEATURES_FAILURE_H
 #define CB_NODE_JSM_FEATURES_FAILURE_H
@@ -21,6 +21,10 @@ void jsm_failures_fini(struct jsm *m);
 
 /* Stores that the job is set back now. The caller then gives it its next state. */
 void jsm_failure_record(struct jsm_job *j, uint32_t cause);
+/* Returns true if the connection may send an error text for the job's present run. */
+bool jsm_failure_may_report(const struct jsm_conn *c, const struct jsm_job *j);
+/* Stores that the run of this job has an error, if the connection may report that. */
+void jsm_failure_note_error(const struct jsm_conn *c, uint64_t id);
 /* Sets the tube that dead-lettered the job. An empty name removes it. */
 void jsm_failure_set_origin(struct jsm_job *j, struct cb_span name);
 /* Returns an empty span unless the job is a dead letter. */

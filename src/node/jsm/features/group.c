@@ -36,11 +36,17 @@ static bool last_less(const struct cb_heap_node *a, const struct cb_heap_node *b
                     CB_CONTAINER(a, struct jsm_member, by_last));
 }
 
-/* Only reads use this order, so it can have ties. */
+/* Only reads use these two orders, so they can have ties. */
 static bool size_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
     return CB_CONTAINER(a, struct jsm_group, by_size)->n_jobs >
            CB_CONTAINER(b, struct jsm_group, by_size)->n_jobs;
+}
+
+static bool closed_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    return CB_CONTAINER(a, struct jsm_group, by_closed)->n_closed >
+           CB_CONTAINER(b, struct jsm_group, by_closed)->n_closed;
 }
 
 struct jsm_job *jsm_group_first(const struct jsm_group *g)
@@ -92,7 +98,7 @@ void jsm_group_of_restored(const struct jsm_tube *t,
 }
 
 /* An application's users often choose the names, and must not be able to make them collide. */
-static uint64_t slot_of(struct cb_span name)
+uint64_t jsm_group_slot(struct cb_span name)
 {
     uint8_t digest[CB_SHA256_SIZE];
     cb_sha256_labelled(CB_SPAN_NULL, name, digest);
@@ -101,7 +107,8 @@ static uint64_t slot_of(struct cb_span name)
 
 struct jsm_group *jsm_group_find(const struct jsm_tube *t, struct cb_span name)
 {
-    struct jsm_group *g = t->groups != NULL ? cb_map_get(&t->groups->by_name, slot_of(name)) : NULL;
+    struct jsm_group *g =
+        t->groups != NULL ? cb_map_get(&t->groups->by_name, jsm_group_slot(name)) : NULL;
     while (g != NULL && !cb_span_eq(cb_span(g->name, g->name_len), name)) {
         g = g->same_slot;
     }
@@ -122,6 +129,7 @@ static struct jsm_groups *create_groups(struct jsm_tube *t)
     cb_heap_init(&groups->by_offer, jsm_group_offer_less, memory);
     cb_heap_init(&groups->by_size, size_less, memory);
     cb_heap_init(&groups->blocked, jsm_group_blocked_less, memory);
+    cb_heap_init(&groups->closed, closed_less, memory);
     return groups;
 }
 
@@ -137,12 +145,14 @@ static struct jsm_group *create_group(struct jsm_tube *t, struct cb_span name)
     cb_heap_node_init(&g->by_offer);
     cb_heap_node_init(&g->by_size);
     cb_heap_node_init(&g->by_blocked);
+    cb_heap_node_init(&g->by_closed);
+    g->gate = jsm_ask_gate(t, name);
     cb_list_init(&g->spared);
     cb_heap_init(&g->ready, jsm_ready_less, memory);
     cb_heap_init(&g->first, first_less, memory);
     cb_heap_init(&g->last, last_less, memory);
     t->groups = t->groups != NULL ? t->groups : create_groups(t);
-    uint64_t slot = slot_of(name);
+    uint64_t slot = jsm_group_slot(name);
     g->same_slot = cb_map_remove(&t->groups->by_name, slot);
     cb_map_put(&t->groups->by_name, slot, g);
     cb_list_push_back(&t->groups->all, &g->link);
@@ -177,13 +187,14 @@ void jsm_groups_fini(struct jsm_tube *t)
     cb_heap_fini(&groups->by_offer);
     cb_heap_fini(&groups->by_size);
     cb_heap_fini(&groups->blocked);
+    cb_heap_fini(&groups->closed);
     cb_account_free(&t->machine->memory.jobs, groups, sizeof(*groups));
     t->groups = NULL;
 }
 
 static void remove_name(struct cb_map *by_name, const struct jsm_group *g)
 {
-    uint64_t slot = slot_of(cb_span(g->name, g->name_len));
+    uint64_t slot = jsm_group_slot(cb_span(g->name, g->name_len));
     struct jsm_group *first = cb_map_remove(by_name, slot);
     struct jsm_group **at = &first;
     while (*at != g) {

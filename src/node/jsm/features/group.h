@@ -45,7 +45,8 @@ struct jsm_member {
 struct jsm_group {
     struct jsm_rank rank;
     uint64_t offer_id; /* of its job that may run now, or 0 */
-    struct cb_heap_node by_rank, by_offer, by_size, by_blocked;
+    struct cb_heap_node by_rank, by_offer, by_size, by_blocked, by_closed;
+    uint32_t n_closed; /* its ready jobs while its gate is closed; otherwise 0 */
     uint32_t n_jobs, n_reserved;
     uint32_t n_held;            /* the reserved jobs, and those that wait for their worker */
     struct cb_heap ready;       /* jobs, by priority and id */
@@ -57,6 +58,7 @@ struct jsm_group {
     uint64_t resumed_ns;    /* the end of its last stall */
     struct cb_list spared;  /* members that were left out of the index of `expire` */
     int64_t blocked_ns;     /* its key among the blocked groups */
+    struct jsm_gate *gate;  /* NULL unless it has one (gate.h) */
     struct jsm_tube *tube;
     struct cb_list link;
     struct jsm_group *same_slot;
@@ -69,6 +71,8 @@ struct jsm_group_rules {
     bool counts_held; /* the group with the fewest held jobs goes first */
     bool expires_all; /* it is ordered, and not only the first job can expire */
     uint32_t limit;   /* of held jobs; 0: none */
+    bool has_gates, backs_off;
+    uint32_t max_grants; /* in a period; 0: any */
 };
 
 /* Exists while its tube has a job with a group. */
@@ -84,7 +88,7 @@ struct jsm_groups {
     struct cb_map by_name;
     struct cb_heap by_rank;  /* those with ready jobs */
     struct cb_heap by_offer; /* those that offer a job, by its priority and id */
-    struct cb_heap by_size, blocked;
+    struct cb_heap by_size, blocked, closed;
     uint64_t n_jobs, n_reserved, n_throttled;
 };
 
@@ -102,6 +106,8 @@ void jsm_group_of_restored(const struct jsm_tube *t,
 /* These return an empty span and 0 for a job without a group. */
 struct cb_span jsm_group_name_of(const struct jsm_job *j);
 uint64_t jsm_group_place_of(const struct jsm_job *j);
+/* Returns the key of a name in a map. */
+uint64_t jsm_group_slot(struct cb_span name);
 /* Returns NULL if the tube has no job of that group. */
 struct jsm_group *jsm_group_find(const struct jsm_tube *t, struct cb_span name);
 /* In these four the job has no state. They do nothing for a job without a group. */
@@ -169,7 +175,7 @@ struct jsm_job *jsm_groups_peek(const struct jsm_tube *t);
 /* Sends the group of a job that is being reserved to the end of the line. */
 void jsm_group_take_turn(const struct jsm_job *j);
 /* To be called after its policy or the feature level has changed. */
-void jsm_groups_update_rules(struct jsm_tube *t);
+void jsm_groups_update_rules(struct jsm_tube *t, bool has_a_gate);
 /* Ranks stale groups while the entry has steps. */
 void jsm_groups_catch_up(struct jsm *m);
 

@@ -5,6 +5,7 @@
  * put if that was later. Without turns, only the priority and the put count. */
 #include "node/jsm/features/activity.h"
 #include "node/jsm/features/group.h"
+#include "node/jsm/seam/seam.h"
 
 struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t)
 {
@@ -12,6 +13,7 @@ struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t)
     if (cb_policy_get(t->policy, CB_POLICY_GROUP) == NULL) {
         return (struct jsm_group_rules){0};
     }
+    const struct cb_policy_value *rate = cb_policy_get(t->policy, CB_POLICY_GROUP_RATE);
     bool takes_turns = cb_policy_get(t->policy, CB_POLICY_TURNS) == NULL;
     bool is_ordered = cb_policy_is_ordered(t->policy);
     return (struct jsm_group_rules){
@@ -19,6 +21,9 @@ struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t)
         .is_ordered = is_ordered,
         .counts_held = takes_turns && jsm_has(t->machine, JSM_RULE_FEWEST_HELD_FIRST),
         .expires_all = is_ordered && jsm_has(t->machine, JSM_RULE_ORDERED_JOBS_EXPIRE),
+        .has_gates = true,
+        .backs_off = cb_policy_get(t->policy, CB_POLICY_GROUP_BACKOFF) != NULL,
+        .max_grants = rate != NULL ? (uint32_t)rate->n : 0,
         .limit = is_ordered      ? 1
                  : limit != NULL ? (uint32_t)limit->n
                                  : 0};
@@ -62,7 +67,7 @@ bool jsm_group_blocked_less(const struct cb_heap_node *a, const struct cb_heap_n
 static struct jsm_job *offer_of(const struct jsm_group *g)
 {
     const struct jsm_group_rules *rules = &g->tube->groups->rules;
-    if (g->ready.len == 0 || (rules->limit != 0 && g->n_held >= rules->limit)) {
+    if (g->ready.len == 0 || g->n_closed > 0 || (rules->limit != 0 && g->n_held >= rules->limit)) {
         return NULL;
     }
     struct jsm_job *j = rules->is_ordered ? jsm_group_first(g) : jsm_job_of(g->ready.nodes[0]);
@@ -87,16 +92,6 @@ struct jsm_rank jsm_ungrouped_rank(const struct jsm_tube *t)
                    cb_excess(t->n_reserved, t->groups->n_reserved));
 }
 
-static void set_in_heap(struct cb_heap *heap, struct cb_heap_node *node, bool belongs)
-{
-    if (cb_heap_node_is_in(node)) {
-        cb_heap_remove(heap, node);
-    }
-    if (belongs) {
-        cb_heap_insert(heap, node);
-    }
-}
-
 /* A job that fails again and again is ready for a part of the time, and blocks all along. */
 static void rank_blocked(struct jsm_group *g)
 {
@@ -106,12 +101,22 @@ static void rank_blocked(struct jsm_group *g)
     if (is_blocked) {
         g->blocked_ns = (int64_t)(g->started_ns != 0 ? g->started_ns : j->created_ns);
     }
-    set_in_heap(&g->tube->groups->blocked, &g->by_blocked, is_blocked);
+    cb_heap_set(&g->tube->groups->blocked, &g->by_blocked, is_blocked);
+}
+
+static void rank_closed(struct jsm_group *g)
+{
+    uint32_t n_closed = g->gate != NULL && jsm_ask_is_closed(g->gate) ? g->ready.len : 0;
+    if (n_closed != g->n_closed) {
+        g->n_closed = n_closed;
+        cb_heap_set(&g->tube->groups->closed, &g->by_closed, n_closed > 0);
+    }
 }
 
 void jsm_group_rank(struct jsm_group *g)
 {
     struct jsm_groups *groups = g->tube->groups;
+    rank_closed(g);
     const struct jsm_job *offer = offer_of(g);
     const struct jsm_rank rank = rank_of(offer, g->served, g->n_held);
     uint64_t offer_id = offer != NULL ? offer->id : 0;
@@ -122,14 +127,14 @@ void jsm_group_rank(struct jsm_group *g)
         groups->n_throttled -= was_in && g->rank.is_throttled;
         groups->n_throttled += belongs && rank.is_throttled;
         g->rank = rank;
-        set_in_heap(&groups->by_rank, &g->by_rank, belongs);
+        cb_heap_set(&groups->by_rank, &g->by_rank, belongs);
     }
     if (has_new_offer) {
         if (groups->by_offer.len + g->tube->ready.len == 0) {
             jsm_activity_was_closed(g->tube, g->tube->n_ready > 1 ? JSM_THROTTLE_GROUP : 0);
         }
         g->offer_id = offer_id;
-        set_in_heap(&groups->by_offer, &g->by_offer, offer != NULL);
+        cb_heap_set(&groups->by_offer, &g->by_offer, offer != NULL);
     }
     rank_blocked(g);
     jsm_group_return_spared(g);
@@ -202,18 +207,23 @@ static bool are_equal(struct jsm_group_rules a, struct jsm_group_rules b)
            a.counts_held == b.counts_held && a.expires_all == b.expires_all && a.limit == b.limit;
 }
 
-void jsm_groups_update_rules(struct jsm_tube *t)
+static bool close_alike(struct jsm_group_rules a, struct jsm_group_rules b)
+{
+    return a.has_gates == b.has_gates && a.backs_off == b.backs_off && a.max_grants == b.max_grants;
+}
+
+void jsm_groups_update_rules(struct jsm_tube *t, bool has_a_gate)
 {
     struct jsm *m = t->machine;
     struct jsm_groups *groups = t->groups;
     const struct jsm_group_rules old = groups->rules;
     groups->rules = jsm_group_rules(t);
-    if (are_equal(old, groups->rules)) {
+    if (are_equal(old, groups->rules) && (!has_a_gate || close_alike(old, groups->rules))) {
         return;
     }
     groups->unordered_ns = old.is_ordered ? m->now_ns : groups->unordered_ns;
     groups->n_stale = groups->by_size.len;
-    set_in_heap(&m->all_groups->stale, &groups->stale, true);
+    cb_heap_set(&m->all_groups->stale, &groups->stale, true);
     jsm_mark(m, &groups->stored);
 }
 

@@ -30,6 +30,11 @@ struct jsm_namespace {
     struct cb_heap windows_by_size;
     struct cb_heap_node window_node; /* in jsm_windows.by_namespace, while it has a window */
     uint64_t n_remembered;
+
+    /* gate_table.c */
+    struct cb_heap gates_by_size;
+    struct cb_heap_node gate_node; /* in jsm_all_gates.by_namespace, while it has a gate */
+    uint64_t n_paused_gates, n_forgettable_gates;
 };
 
 struct jsm_namespaces {

@@ -1,10 +1,13 @@
 #include "node/jsm/features/operator.h"
 
+#include "node/jsm/features/unique.h"
+
 static bool is_unchanged(const struct jsm_job *j, const struct cb_command *cmd)
 {
     enum cb_state state = jsm_job_state(j);
     if ((cmd->count & JSM_STATE_BIT(state)) == 0 || j->kicks != cmd->kicks ||
-        !cb_span_eq(jsm_tube_name(j->tube), cmd->tube)) {
+        !cb_span_eq(jsm_tube_name(j->tube), cmd->tube) ||
+        (cmd->op == CB_OP_JOB_DELETE_REVISION && !jsm_unique_has_revision(j, cmd->position))) {
         return false;
     }
     /* A bulk requeue has counted its jobs, and is about to make them ready. */
@@ -18,7 +21,7 @@ struct cb_reply jsm_operator_change_job(struct jsm *m, const struct cb_command *
     if (j == NULL || !is_unchanged(j, cmd)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
-    if (cmd->op == CB_OP_JOB_DELETE) {
+    if (cmd->op == CB_OP_JOB_DELETE || cmd->op == CB_OP_JOB_DELETE_REVISION) {
         j->tube->cmd_delete++;
         jsm_mark(m, &j->tube->stored);
         jsm_job_delete(j, JSM_BY_CLEAR);

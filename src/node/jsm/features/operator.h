@@ -8,7 +8,7 @@
 
 #include "node/jsm/queue/queue.h"
 
-/* Applies JOB_DELETE, JOB_BURY or JOB_KICK. */
+/* Applies JOB_DELETE, JOB_DELETE_REVISION, JOB_BURY or JOB_KICK. */
 struct cb_reply jsm_operator_change_job(struct jsm *m, const struct cb_command *cmd);
 
 #endif

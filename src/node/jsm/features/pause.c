@@ -3,7 +3,7 @@
 #include "node/jsm/features/capacity.h"
 
 /* A tube that only clients use must count too, because the pause will outlast them. */
-static bool admit(struct jsm *m, struct cb_span name)
+bool jsm_pause_admit(struct jsm *m, struct cb_span name)
 {
     const struct jsm_tube *t = jsm_tube_find(m, name);
     if (t != NULL && (jsm_pause_keeps_tube(t) || jsm_tube_n_jobs(t) > 0)) {
@@ -31,7 +31,7 @@ void jsm_pause_request(struct jsm_conn *c, uint64_t request, const struct cb_com
         return;
     }
     jsm_count(m, JSM_CMD_PAUSE_TUBE, 1);
-    if (cmd->delay > 0 && !admit(m, cmd->tube)) {
+    if (cmd->delay > 0 && !jsm_pause_admit(m, cmd->tube)) {
         jsm_reply(c, request, JSM_OUT_OF_MEMORY);
         return;
     }
@@ -41,7 +41,7 @@ void jsm_pause_request(struct jsm_conn *c, uint64_t request, const struct cb_com
 
 struct cb_reply jsm_pause_operate(struct jsm *m, const struct cb_command *cmd)
 {
-    if (cmd->delay > 0 && !admit(m, cmd->tube)) {
+    if (cmd->delay > 0 && !jsm_pause_admit(m, cmd->tube)) {
         return (struct cb_reply){.code = CB_REPLY_FULL};
     }
     set_pause(m, cmd);

@@ -9,6 +9,8 @@
 
 #include "node/jsm/queue/queue.h"
 
+/* Returns false if a pause that keeps this tube would exceed a limit. */
+bool jsm_pause_admit(struct jsm *m, struct cb_span name);
 /* Applies PAUSE_KEPT. */
 void jsm_pause_request(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd);
 /* Applies TUBE_PAUSE. */

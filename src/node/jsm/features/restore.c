@@ -1,6 +1,7 @@
 #include "node/jsm/features/restore.h"
 
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/gate.h"
 #include "node/jsm/features/pause.h"
 #include "node/jsm/seam/seam.h"
 
@@ -217,6 +218,11 @@ struct cb_reply jsm_source_load(struct jsm *m, const struct cb_command *cmd)
             return (struct cb_reply){.code = CB_REPLY_FULL};
         }
         reply.id = load_job(m, s, cmd);
+    } else if (cmd->delay > 0 && cmd->op == CB_OP_LOAD_GROUP_PAUSE) {
+        if (!jsm_gate_admit_pause(m, cmd->tube, cmd->body)) {
+            return (struct cb_reply){.code = CB_REPLY_FULL};
+        }
+        jsm_gate_restore(m, cmd->tube, cmd->body, cmd->delay);
     } else if (cmd->delay > 0) {
         if (!jsm_admit_tube(m, cmd->tube)) {
             return (struct cb_reply){.code = CB_REPLY_FULL};

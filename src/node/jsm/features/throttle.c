@@ -3,8 +3,6 @@
 #include "node/jsm/features/activity.h"
 #include "node/jsm/features/policy.h"
 
-#define BUCKETS_PER_PERIOD (JSM_RATE_BUCKETS - 2)
-
 static const struct cb_policy_value *reached_concurrency(const struct jsm_tube *t)
 {
     const struct cb_policy_value *limit = cb_policy_get(t->policy, CB_POLICY_CONCURRENCY);
@@ -14,7 +12,7 @@ static const struct cb_policy_value *reached_concurrency(const struct jsm_tube *
 static const struct cb_policy_value *reached_rate(const struct jsm_tube *t)
 {
     const struct cb_policy_value *limit = cb_policy_get(t->policy, CB_POLICY_RATE);
-    return limit != NULL && t->rate != NULL && t->rate->sum >= limit->n ? limit : NULL;
+    return limit != NULL && t->rate != NULL && t->rate->grants.sum >= limit->n ? limit : NULL;
 }
 
 enum cb_throttle jsm_throttle_of(const struct jsm_tube *t)
@@ -55,26 +53,17 @@ void jsm_throttle_tube_fini(struct jsm_tube *t)
 
 static void update_timer(struct jsm_rate *r)
 {
-    jsm_timer_set(r->tube->machine, &r->timer, r->buckets[0].until_ns, JSM_DUE_RATE, r->tube->id);
+    jsm_timer_set(r->tube->machine, &r->timer, r->grants.buckets[0].stamp_ns, JSM_DUE_RATE,
+                  r->tube->id);
 }
 
 static void add_grant(struct jsm_tube *t, uint64_t period_ns)
 {
     uint64_t now_ns = t->machine->now_ns;
     struct jsm_rate *r = t->rate != NULL ? t->rate : create_rate(t);
-    /* The period may have been longer for the earlier buckets, which must end first. */
-    uint64_t until_ns =
-        cb_max(jsm_time_add(now_ns, period_ns), r->n > 0 ? r->buckets[r->n - 1].until_ns : 0);
-    if (r->n == 0 ||
-        (r->n < JSM_RATE_BUCKETS && now_ns - r->opened_ns >= period_ns / BUCKETS_PER_PERIOD)) {
-        r->buckets[r->n++].count = 0;
-        r->opened_ns = now_ns;
-    }
-    r->buckets[r->n - 1].until_ns = until_ns;
-    r->buckets[r->n - 1].count++;
-    r->sum++;
+    jsm_grants_add(&r->grants, now_ns, period_ns, jsm_time_add(now_ns, period_ns));
     jsm_mark(t->machine, &t->stored);
-    if (r->n == 1) {
+    if (r->grants.n == 1) {
         update_timer(r);
     }
 }
@@ -103,9 +92,9 @@ void jsm_throttle_shorten(struct jsm_tube *t)
     }
     uint64_t last_ns = jsm_time_add(t->machine->now_ns, rate->second * CB_NS_PER_S);
     struct jsm_rate *r = t->rate;
-    if (r->buckets[r->n - 1].until_ns > last_ns) {
-        for (uint32_t i = 0; i < r->n; i++) {
-            r->buckets[i].until_ns = cb_min(r->buckets[i].until_ns, last_ns);
+    if (r->grants.buckets[r->grants.n - 1].stamp_ns > last_ns) {
+        for (uint32_t i = 0; i < r->grants.n; i++) {
+            r->grants.buckets[i].stamp_ns = cb_min(r->grants.buckets[i].stamp_ns, last_ns);
         }
         jsm_mark(t->machine, &t->stored);
         update_timer(r);
@@ -117,15 +106,11 @@ static void free_buckets(struct jsm_rate *r, uint32_t n)
 {
     struct jsm_tube *t = r->tube;
     jsm_throttle_may_end(t);
-    for (uint32_t i = 0; i < n; i++) {
-        r->sum -= r->buckets[i].count;
-    }
-    r->n -= n;
-    memmove(&r->buckets[0], &r->buckets[n], r->n * sizeof(r->buckets[0]));
+    jsm_grants_free(&r->grants, n);
     if (cb_heap_node_is_in(&r->idle)) {
         cb_heap_update(&t->machine->idle_tubes, &r->idle);
     }
-    if (r->n > 0) {
+    if (r->grants.n > 0) {
         update_timer(r);
     } else {
         jsm_tube_update_use(t);
@@ -148,10 +133,11 @@ static bool idle_less(const struct cb_heap_node *a, const struct cb_heap_node *b
 {
     const struct jsm_rate *x = CB_CONTAINER(a, const struct jsm_rate, idle);
     const struct jsm_rate *y = CB_CONTAINER(b, const struct jsm_rate, idle);
-    if (x->sum != y->sum) {
-        return x->sum < y->sum;
+    if (x->grants.sum != y->grants.sum) {
+        return x->grants.sum < y->grants.sum;
     }
-    return x->opened_ns != y->opened_ns ? x->opened_ns < y->opened_ns : x->tube->id < y->tube->id;
+    return x->grants.opened_ns != y->grants.opened_ns ? x->grants.opened_ns < y->grants.opened_ns
+                                                      : x->tube->id < y->tube->id;
 }
 
 void jsm_throttle_init(struct jsm *m)
@@ -173,42 +159,26 @@ void jsm_throttle_set_idle(struct jsm_tube *t, bool is_idle)
     }
 }
 
-void jsm_throttle_forget_idle(struct jsm *m)
+void jsm_throttle_forget_idle(struct jsm *m, uint64_t n_gates)
 {
     for (uint32_t n = 0; n < m->steps_max && jsm_has(m, JSM_RULE_IDLE_TUBE_LIMIT) &&
-                         jsm_exceeds(m, JSM_LIMIT_IDLE_TUBES, m->idle_tubes.len);
+                         jsm_exceeds_rates(m, m->idle_tubes.len, n_gates);
          n++) {
         struct jsm_rate *r = CB_CONTAINER(cb_heap_top(&m->idle_tubes), struct jsm_rate, idle);
         const struct cb_policy_value *rate = cb_policy_get(r->tube->policy, CB_POLICY_RATE);
         if (rate != NULL) {
             jsm_policy_count(m, rate, CB_ACTION_RATE_FORGOTTEN);
         }
-        free_buckets(r, r->n);
+        free_buckets(r, r->grants.n);
     }
 }
 
 /* ---- in a tube's record ---- */
 
-void jsm_rate_encode(const struct jsm_rate *rate, struct cb_buf *out)
-{
-    cb_put_varint(out, rate->opened_ns);
-    cb_put_varint(out, rate->n);
-    for (uint32_t i = 0; i < rate->n; i++) {
-        cb_put_varint(out, rate->buckets[i].until_ns);
-        cb_put_varint(out, rate->buckets[i].count);
-    }
-}
-
 bool jsm_rate_load(struct cb_reader *r, struct jsm_tube *t)
 {
     struct jsm_rate *rate = create_rate(t);
-    rate->opened_ns = cb_get_varint(r);
-    rate->n = (uint32_t)cb_get_varint_max(r, JSM_RATE_BUCKETS);
-    for (uint32_t i = 0; i < rate->n; i++) {
-        rate->buckets[i].until_ns = cb_get_varint_max(r, JSM_NEVER - 1);
-        rate->buckets[i].count = cb_get_varint_max(r, UINT64_MAX / JSM_RATE_BUCKETS);
-        rate->sum += rate->buckets[i].count;
-    }
+    jsm_grants_decode(&rate->grants, r);
     update_timer(rate);
-    return rate->n > 0;
+    return rate->grants.n > 0;
 }

@@ -1,27 +1,19 @@
 /* `concurrency` and `rate`: a tube that has reached either acts as if it were paused.
  *
- * A rate is a sliding window, so no period of its length has more grants than it allows. Grants
- * that are close together share a bucket, which is freed one period after the last of them.
+ * A rate is a sliding window, so no period of its length has more grants than it allows.
  * Owns:     each tube's recent grants, which are part of its record.
  * Threads:  one. */
 #ifndef CB_NODE_JSM_FEATURES_THROTTLE_H
 #define CB_NODE_JSM_FEATURES_THROTTLE_H
 
+#include "node/jsm/index/grants.h"
 #include "node/jsm/queue/queue.h"
 
-#define JSM_RATE_BUCKETS 18
-
-/* The grants of the last period, oldest first. */
 struct jsm_rate {
     struct jsm_tube *tube;
     struct jsm_timer timer;   /* the end of the first bucket */
     struct cb_heap_node idle; /* in jsm.idle_tubes */
-    uint32_t n;
-    uint64_t sum;
-    uint64_t opened_ns; /* of the last bucket */
-    struct {
-        uint64_t until_ns, count;
-    } buckets[JSM_RATE_BUCKETS];
+    struct jsm_grants grants; /* stamped with the end of their period */
 };
 
 void jsm_throttle_init(struct jsm *m);
@@ -38,15 +30,14 @@ void jsm_throttle_shorten(struct jsm_tube *t);
 void jsm_throttle_refill(struct jsm_timer *timer);
 void jsm_throttle_set_idle(struct jsm_tube *t, bool is_idle);
 /* Ends some of the idle tubes that exceed their limit. */
-void jsm_throttle_forget_idle(struct jsm *m);
+void jsm_throttle_forget_idle(struct jsm *m, uint64_t n_gates);
 
-void jsm_rate_encode(const struct jsm_rate *rate, struct cb_buf *out);
 /* Gives the tube its stored grants. Returns false if there are none. */
 bool jsm_rate_load(struct cb_reader *r, struct jsm_tube *t);
 
 static inline bool jsm_throttle_has_grants(const struct jsm_tube *t)
 {
-    return t->rate != NULL && t->rate->n > 0;
+    return t->rate != NULL && t->rate->grants.n > 0;
 }
 
 #endif

@@ -98,12 +98,47 @@ static struct jsm_job *find_second(const struct jsm_put *p, const struct jsm_job
     return j != NULL && is_ordered && jsm_member_of(j) != NULL ? NULL : j;
 }
 
+/* ---- revisions ---- */
+
+#define FIRST_COUNTED_REVISION (UINT64_C(1) << 62) /* above all derived ones */
+
+/* A put that matches the job resets its `reserves`, and an update also raises its version. */
+static uint64_t derived_revision(const struct jsm_job *j)
+{
+    return CB_REVISION_FINAL + 1 + 2 * jsm_extras_of(j)->version + (j->reserves > 0);
+}
+
+uint64_t jsm_unique_revision(const struct jsm_job *j)
+{
+    const struct jsm *m = j->tube->machine;
+    const struct jsm_extras *x = jsm_extras_of(j);
+    return x->key_len == 0                      ? CB_REVISION_FINAL
+           : jsm_has(m, JSM_RULE_COUNT_MATCHES) ? FIRST_COUNTED_REVISION + x->matches
+           : jsm_has(m, JSM_RULE_BODY_VERSIONS) ? derived_revision(j)
+                                                : CB_REVISION_UNKNOWN;
+}
+
+bool jsm_unique_has_revision(const struct jsm_job *j, uint64_t revision)
+{
+    return revision == jsm_unique_revision(j) ||
+           (jsm_extras_of(j)->matches == 0 && revision == derived_revision(j));
+}
+
+static void count_match(struct jsm_job *j)
+{
+    count(j->tube, CB_ACTION_DUPLICATE);
+    if (jsm_has(j->tube->machine, JSM_RULE_COUNT_MATCHES)) {
+        j->extras->matches++;
+        jsm_mark(j->tube->machine, &j->stored);
+    }
+}
+
 /* ---- on-duplicate=keep ---- */
 
 static void absorb(struct jsm_put *p, struct jsm_job *j)
 {
     struct jsm *m = p->tube->machine;
-    count(p->tube, CB_ACTION_DUPLICATE);
+    count_match(j);
     jsm_expiry_renew(j);
     if (jsm_has(m, JSM_RULE_DUPLICATE_RESETS_ATTEMPTS)) {
         jsm_job_materialize(j);
@@ -155,7 +190,7 @@ static void merge(struct jsm_put *p, const struct jsm_job *j)
 static void update_in_place(struct jsm_put *p, struct jsm_job *j)
 {
     struct jsm *m = p->tube->machine;
-    count(p->tube, CB_ACTION_DUPLICATE);
+    count_match(j);
     jsm_job_take_out(j, JSM_BY_UPDATE);
     jsm_retry_start_afresh(j);
     jsm_expiry_set_due(j, jsm_time_add(m->now_ns, p->delay_ns));
@@ -194,7 +229,7 @@ static uint64_t version_of(const struct jsm_put *p)
 static void update(struct jsm_put *p, struct jsm_job *match)
 {
     if (p->source == JSM_PUT_ACKNOWLEDGED && is_newer(match, p->body_version)) {
-        count(p->tube, CB_ACTION_DUPLICATE);
+        count_match(match);
         p->is_absorbed = true;
         jsm_put_reply(p, match->id);
         return;

@@ -42,6 +42,10 @@ bool jsm_unique_may_be_superseded(const struct jsm_job *j);
 bool jsm_unique_supersede_retry(struct jsm_job *j, uint64_t delay_ns);
 /* Counts the start of a run, or the end of one whose worker will send no delete. */
 void jsm_unique_count_run(struct jsm_job *j, bool begins);
+/* Returns the job's revision (cb_extras.h). */
+uint64_t jsm_unique_revision(const struct jsm_job *j);
+/* Returns true if no put has matched the job since it had that revision, at any feature level. */
+bool jsm_unique_has_revision(const struct jsm_job *j, uint64_t revision);
 
 /* ---- unique_index.c; the first three do nothing for a job without a key ---- */
 

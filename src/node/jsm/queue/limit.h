@@ -19,4 +19,10 @@ static inline bool jsm_exceeds(struct jsm *m, enum jsm_limit limit, uint64_t n)
     return true;
 }
 
+/* Idle tubes and gates share a limit. Each kind can have half, and what the other leaves. */
+static inline bool jsm_exceeds_rates(struct jsm *m, uint64_t own, uint64_t other)
+{
+    return jsm_exceeds(m, JSM_LIMIT_IDLE_TUBES, own + cb_min(own, other));
+}
+
 #endif

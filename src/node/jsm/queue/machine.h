@@ -33,7 +33,7 @@ struct jsm_amount {
 
 struct jsm_accounts {
     struct cb_account jobs; /* and everything that has no account of its own */
-    struct cb_account tubes, connections, windows, rates;
+    struct cb_account tubes, connections, windows, rates, gates;
 };
 
 struct jsm {

@@ -11,7 +11,7 @@ static void write_be64(uint8_t *p, uint64_t v)
 
 void jsm_key_write(uint8_t key[JSM_KEY_SIZE], enum jsm_record_kind kind, uint64_t a, uint64_t b)
 {
-    key[0] = (uint8_t)kind;
+    key[0] = (uint8_t)(kind == JSM_RECORD_GATE ? JSM_RECORD_TUBE : kind);
     write_be64(key + 1, a);
     write_be64(key + 9, b);
 }

@@ -10,7 +10,8 @@ enum jsm_record_format jsm_record_format(const struct jsm *m)
            : !jsm_has(m, JSM_RULE_FORMAT_6) ? JSM_FORMAT_LEVEL
            : !jsm_has(m, JSM_RULE_FORMAT_7) ? JSM_FORMAT_LEASE
            : !jsm_has(m, JSM_RULE_FORMAT_8) ? JSM_FORMAT_LOWERED_LIMITS
-                                            : JSM_FORMAT_RECENT_PUTS;
+           : !jsm_has(m, JSM_RULE_FORMAT_9) ? JSM_FORMAT_RECENT_PUTS
+                                            : JSM_FORMAT_GATES;
 }
 
 static void encode_globals(const struct jsm_stored *s, struct cb_buf *b)

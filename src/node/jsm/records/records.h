@@ -21,7 +21,8 @@ enum jsm_record_format {
     JSM_FORMAT_LEASE = 6, /* also detached sessions, clients' addresses, extras and rates */
     JSM_FORMAT_LOWERED_LIMITS = 7,
     JSM_FORMAT_RECENT_PUTS = 8,
-    JSM_FORMAT_NEWEST = JSM_FORMAT_RECENT_PUTS
+    JSM_FORMAT_GATES = 9,
+    JSM_FORMAT_NEWEST = JSM_FORMAT_GATES
 };
 
 enum {
@@ -89,7 +90,7 @@ uint64_t jsm_digest_of_records(struct jsm *m);
 
 /* ---- load.c ---- */
 
-/* Returns false unless the key has the right size. */
+/* Returns false unless jsm_key_write can have written it. */
 bool jsm_key_read(struct cb_span key, uint8_t *kind, struct jsm_record_key *out);
 /* Moves each tube to its stored place. Returns false if a place is out of range or used twice. */
 bool jsm_load_order_tubes(struct jsm *m);

@@ -1,6 +1,7 @@
 #include "node/jsm/jsm_salvage.h"
 
 #include "common/base/cb_namespace.h"
+#include "node/jsm/features/gate.h"
 #include "node/jsm/records/records.h"
 
 static bool read_tube(struct cb_reader *r, struct jsm_salvaged *out)
@@ -15,6 +16,14 @@ static bool read_tube(struct cb_reader *r, struct jsm_salvaged *out)
     }
     out->until_ns = f.pause_until_ns;
     return is_valid;
+}
+
+static bool read_group_pause(struct cb_reader *r, struct jsm_salvaged *out)
+{
+    struct jsm_gate_state state;
+    out->name = jsm_gate_fields_read(r, &state);
+    out->until_ns = state.pause_until_ns;
+    return out->name.len > 0 && out->until_ns != 0;
 }
 
 static bool read_conn(struct cb_reader *r, struct jsm_salvaged *out)
@@ -62,6 +71,8 @@ struct jsm_salvaged jsm_salvage_record(struct cb_span key, struct cb_span value)
     cb_reader_init(&r, value);
     if (kind == JSM_RECORD_TUBE && read_tube(&r, &out)) {
         out.kind = JSM_SALVAGED_TUBE;
+    } else if (kind == JSM_RECORD_GATE && read_group_pause(&r, &out)) {
+        out.kind = JSM_SALVAGED_GROUP_PAUSE;
     } else if (kind == JSM_RECORD_CONN && read_conn(&r, &out)) {
         out.kind = JSM_SALVAGED_CONN;
     } else if (kind == JSM_RECORD_JOB && out.conn == 1) {

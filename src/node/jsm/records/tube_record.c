@@ -53,7 +53,7 @@ static void encode_tube_work(const struct jsm_tube *t, struct cb_buf *b)
         }
     }
     if (t->rate != NULL) {
-        jsm_rate_encode(t->rate, b);
+        jsm_grants_encode(&t->rate->grants, b);
     }
 }
 
@@ -131,7 +131,7 @@ static bool load_tube(struct jsm_load *l)
 {
     struct jsm *m = l->m;
     struct jsm_tube_fields f;
-    if (!jsm_tube_fields_read(&l->r, m->level, &f) || l->b != 0 || l->a >= m->next_tube_id ||
+    if (!jsm_tube_fields_read(&l->r, m->level, &f) || l->a >= m->next_tube_id ||
         f.place >= m->next_tube_id || jsm_tube_find(m, f.name) != NULL ||
         cb_map_get(&m->tubes_by_id, l->a) != NULL) {
         return false;

@@ -6,6 +6,7 @@
 #include "node/jsm/features/expiry.h"
 #include "node/jsm/features/extras.h"
 #include "node/jsm/features/failure.h"
+#include "node/jsm/features/gate.h"
 #include "node/jsm/features/group.h"
 #include "node/jsm/features/lease.h"
 #include "node/jsm/features/namespace.h"
@@ -32,6 +33,7 @@ void jsm_on_machine_created(struct jsm *m)
     jsm_events_init(m);
     jsm_expiry_init(m);
     jsm_failures_init(m);
+    jsm_all_gates_init(m);
     jsm_all_groups_init(m);
     jsm_lease_init(m);
     jsm_namespaces_init(m);
@@ -46,6 +48,7 @@ void jsm_on_machine_created(struct jsm *m)
 void jsm_on_machine_stopping(struct jsm *m)
 {
     jsm_windows_fini(m);
+    jsm_all_gates_fini(m);
     jsm_namespaces_close(m);
 }
 
@@ -77,7 +80,7 @@ void jsm_on_level_raised(struct jsm *m)
     jsm_expiry_reopen_tubes(m);
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         if (m->tubes[i]->groups != NULL) {
-            jsm_groups_update_rules(m->tubes[i]);
+            jsm_groups_update_rules(m->tubes[i], m->tubes[i]->gates != NULL);
             jsm_expiry_update(m->tubes[i]);
         }
     }
@@ -87,21 +90,23 @@ void jsm_on_timer(struct jsm *m, struct jsm_timer *t)
 {
     if (t->kind == JSM_DUE_RATE) {
         jsm_throttle_refill(t);
-    } else {
-        CB_ASSERT(t->kind == JSM_DUE_STANDBY);
+    } else if (t->kind == JSM_DUE_STANDBY) {
         jsm_standby_run(m, t);
+    } else {
+        jsm_gate_run(t);
     }
 }
 
 void jsm_on_items_applied(struct jsm *m)
 {
+    jsm_gates_forget_some(m);
     jsm_groups_catch_up(m);
 }
 
 void jsm_on_entry_applied(struct jsm *m)
 {
     jsm_windows_purge(m);
-    jsm_throttle_forget_idle(m);
+    jsm_throttle_forget_idle(m, jsm_gate_count(m));
     jsm_expiry_index_some(m);
 }
 
@@ -125,7 +130,10 @@ void jsm_on_policies_changing(struct jsm *m, const struct cb_policies *to)
 void jsm_on_tube_policy_set(struct jsm_tube *t, const struct cb_policy *old, bool is_change)
 {
     if (is_change && t->groups != NULL) {
-        jsm_groups_update_rules(t);
+        jsm_groups_update_rules(t, t->gates != NULL);
+    }
+    if (t->gates != NULL) {
+        jsm_gates_update_timer(t->gates);
     }
     jsm_expiry_policy_set(t, old);
     if (is_change) {
@@ -142,6 +150,7 @@ void jsm_on_namespace_opened(struct jsm *m)
 {
     jsm_namespaces_recount(m);
     jsm_windows_regroup(m);
+    jsm_gates_regroup(m);
 }
 
 /* ---- tubes ---- */
@@ -195,7 +204,7 @@ void jsm_on_tube_destroyed(struct jsm_tube *t)
 
 enum jsm_tube_use jsm_ask_tube_use(const struct jsm_tube *t)
 {
-    if (t->is_namespace != 0 || jsm_pause_keeps_tube(t)) {
+    if (t->is_namespace != 0 || jsm_pause_keeps_tube(t) || t->gates != NULL) {
         return JSM_USE_JOBS;
     }
     /* Its recent grants must outlive its workers, or they could evade a rate. */
@@ -274,71 +283,6 @@ void jsm_on_conn_deleting(struct jsm_conn *c, const struct jsm_job *j)
         jsm_windows_note_taken(j);
     }
     jsm_standbys_release_late(c);
-}
-
-/* ---- puts: first resend-window, then dedup-window, then unique, then the capacity ---- */
-
-static void put_if_admitted(struct jsm_put *p)
-{
-    if (jsm_admit_put(p, 1, p->body.len)) {
-        jsm_put_create(p);
-    }
-}
-
-static void put_if_unique(struct jsm_put *p)
-{
-    uint8_t key[CB_SHA256_SIZE];
-    uint8_t name[CB_GROUP_NAME_MAX];
-    p->key_digest = jsm_unique_key(p->tube, p->body, key);
-    p->group_name = jsm_group_of_put(p, name);
-    if (!jsm_unique_put(p)) {
-        put_if_admitted(p);
-    }
-    p->key_digest = p->group_name = CB_SPAN_NULL;
-}
-
-static void put_if_no_duplicate(struct jsm_put *p, struct jsm_slow_workers *slow)
-{
-    uint8_t digest[CB_SHA256_SIZE];
-    if (cb_policy_get(p->tube->policy, CB_POLICY_DEDUP_WINDOW) == NULL) {
-        put_if_unique(p);
-    } else if (!jsm_dedup_absorb(p, digest, slow)) {
-        put_if_unique(p);
-        /* A body that `unique` has absorbed never runs, so it must not block a later put. */
-        if (p->id != 0 && !p->is_absorbed) {
-            jsm_dedup_remember(p, digest);
-        }
-    }
-}
-
-static void put_if_no_resend(struct jsm_put *p)
-{
-    uint8_t digest[CB_SHA256_SIZE];
-    struct jsm_slow_workers slow;
-    slow.n = 0;
-    if (p->conn == NULL || cb_policy_get(p->tube->policy, CB_POLICY_RESEND_WINDOW) == NULL) {
-        put_if_no_duplicate(p, &slow);
-        return;
-    }
-    if (!jsm_resend_absorb(p, digest, &slow)) {
-        put_if_no_duplicate(p, &slow);
-    }
-    jsm_resend_track(p, digest, &slow);
-}
-
-void jsm_on_put(struct jsm_put *p)
-{
-    if (p->conn != NULL) {
-        jsm_resend_received(p->conn, p->command->position);
-    }
-    /* While space is short the leader logs puts without their bodies, so none can be compared. */
-    if (p->tube->policy == NULL || (p->conn != NULL && jsm_is_short_of_space(p->tube->machine))) {
-        put_if_admitted(p);
-    } else if (p->source == JSM_PUT_BY_CLUSTER) {
-        put_if_unique(p); /* equal bodies of a schedule are separate runs */
-    } else {
-        put_if_no_resend(p);
-    }
 }
 
 /* ---- a job comes into being ---- */
@@ -452,6 +396,7 @@ void jsm_on_job_entered(struct jsm_job *j, enum jsm_transition why)
         jsm_expiry_add(j);
         if (why == JSM_BY_RESERVE || why == JSM_BY_RESERVE_JOB) {
             jsm_throttle_count_grant(j->tube);
+            jsm_gate_count_grant(j);
         }
     }
     if (j->stored_state == CB_STATE_BURIED && why != JSM_BY_LOAD && why != JSM_BY_RESTORE) {
@@ -464,6 +409,9 @@ void jsm_on_run_starting(struct jsm_job *j)
 {
     jsm_activity_run_starts(j, jsm_expiry_due_age_ns(j));
     jsm_unique_count_run(j, true);
+    if (j->extras != NULL) {
+        j->extras->has_error = 0;
+    }
     if (j->tube->groups != NULL) {
         jsm_group_take_turn(j);
     }
@@ -515,6 +463,9 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
     /* Operators see a failure also in a tube without a policy. */
     uint32_t cause = why == JSM_BY_BURY ? CB_CAUSE_BURY : jsm_retry_failure_of(j, why);
     /* A release that does not count still follows a failure if the worker has reported one. */
+    if (why == JSM_BY_RELEASE && jsm_extras_of(j)->has_error != 0) {
+        cause = CB_FAILURE_RELEASE;
+    }
     if (cause != 0 || (why == JSM_BY_RELEASE && jsm_activity_has_error(j))) {
         jsm_activity_add_failure(j->tube);
     }
@@ -522,6 +473,9 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
         jsm_failure_record(j, cause);
     } else if (why == JSM_BY_RELEASE && j->delay > 0) {
         jsm_failure_record(j, CB_CAUSE_POSTPONED);
+    }
+    if (why == JSM_BY_RELEASE) {
+        jsm_gate_back_off(j);
     }
     /* After any other end the worker may still have the job, and may yet delete it. */
     if (why == JSM_BY_RELEASE || why == JSM_BY_BURY) {
@@ -626,6 +580,16 @@ struct cb_heap *jsm_ask_ready_heap(const struct jsm_job *j)
 {
     const struct jsm_member *member = jsm_member_of(j);
     return member != NULL ? &member->group->ready : &j->tube->ready;
+}
+
+struct jsm_gate *jsm_ask_gate(const struct jsm_tube *t, struct cb_span group)
+{
+    return jsm_gate_find(t, group);
+}
+
+bool jsm_ask_is_closed(const struct jsm_gate *gate)
+{
+    return jsm_gate_cause(gate, &gate->tube->groups->rules) != CB_GATE_OPEN;
 }
 
 struct jsm_job *jsm_ask_next_job(const struct jsm_tube *t)

@@ -1,11 +1,27 @@
 /* Views of groups, for operators. */
-#include "node/jsm/features/group.h"
+#include "node/jsm/features/gate.h"
 #include "node/jsm/jsm_group.h"
 
 static const struct jsm_tube *tube_at(const struct jsm *m, uint32_t place)
 {
     CB_ASSERT(place < m->n_tubes);
     return m->tubes[place];
+}
+
+static struct jsm_group_view with_gate(struct jsm_group_view v, const struct jsm_gate *gate)
+{
+    if (gate != NULL) {
+        const struct jsm_group_rules rules = jsm_group_rules(gate->tube);
+        v.gate = jsm_gate_cause(gate, &rules);
+        v.gate_left_ns = jsm_gate_left_ns(gate, v.gate);
+    }
+    return v;
+}
+
+/* Returns NULL if no pause of a group is in effect. */
+static const struct cb_heap *pauses_of(const struct jsm_tube *t)
+{
+    return t->gates != NULL && jsm_group_rules(t).has_gates ? &t->gates->paused : NULL;
 }
 
 static struct jsm_group_view view_of(const struct jsm_group *g)
@@ -20,20 +36,24 @@ static struct jsm_group_view view_of(const struct jsm_group *g)
         v.blocker_state = jsm_group_first(g)->stored_state;
         v.blocked_ns = g->tube->machine->now_ns - (uint64_t)g->blocked_ns;
     }
-    return v;
+    return with_gate(v, g->gate);
 }
 
 struct jsm_groups_view jsm_read_groups(const struct jsm *m, uint32_t tube)
 {
     const struct jsm_groups *groups = tube_at(m, tube)->groups;
+    const struct cb_heap *pauses = pauses_of(tube_at(m, tube));
+    uint64_t paused = pauses != NULL ? pauses->len : 0;
     if (groups == NULL) {
-        return (struct jsm_groups_view){0};
+        return (struct jsm_groups_view){.paused = paused};
     }
     struct jsm_group_view longest = {0};
     (void)jsm_read_top_groups(m, tube, JSM_GROUPS_BLOCKED_LONGEST, &longest, 1);
     return (struct jsm_groups_view){.groups = groups->by_size.len,
                                     .throttled = groups->n_throttled,
                                     .blocked = groups->blocked.len,
+                                    .closed = groups->closed.len,
+                                    .paused = paused,
                                     .jobs = groups->n_jobs,
                                     .blocked_ns = longest.blocked_ns,
                                     .is_throttled = groups->n_throttled > 0 &&
@@ -50,6 +70,18 @@ bool jsm_read_group(const struct jsm *m,
         *out = view_of(g);
     }
     return g != NULL;
+}
+
+struct cb_span
+jsm_read_group_pause(const struct jsm *m, uint32_t tube, uint32_t i, uint64_t *left_ns)
+{
+    const struct jsm_gates *gates = tube_at(m, tube)->gates;
+    if (gates == NULL || i >= gates->paused.len) {
+        return CB_SPAN_NULL;
+    }
+    const struct jsm_gate *gate = CB_CONTAINER(gates->paused.nodes[i], struct jsm_gate, as_paused);
+    *left_ns = jsm_gate_left_ns(gate, CB_GATE_PAUSE);
+    return jsm_gate_name(gate);
 }
 
 bool jsm_read_is_behind(const struct jsm *m, uint64_t id)
@@ -80,24 +112,40 @@ static const struct cb_heap_node *take_least(struct frontier *f)
     return nodes[at];
 }
 
+static const struct cb_heap *heap_of(const struct jsm_tube *t, enum jsm_group_order order)
+{
+    return order == JSM_GROUPS_PAUSED    ? pauses_of(t)
+           : t->groups == NULL           ? NULL
+           : order == JSM_GROUPS_LARGEST ? &t->groups->by_size
+           : order == JSM_GROUPS_CLOSED  ? &t->groups->closed
+                                         : &t->groups->blocked;
+}
+
+static struct jsm_group_view view_at(const struct cb_heap_node *node, enum jsm_group_order order)
+{
+    if (order != JSM_GROUPS_PAUSED) {
+        return view_of(order == JSM_GROUPS_LARGEST ? CB_CONTAINER(node, struct jsm_group, by_size)
+                       : order == JSM_GROUPS_CLOSED
+                           ? CB_CONTAINER(node, struct jsm_group, by_closed)
+                           : CB_CONTAINER(node, struct jsm_group, by_blocked));
+    }
+    const struct jsm_gate *gate = CB_CONTAINER(node, struct jsm_gate, as_paused);
+    const struct jsm_group *g = jsm_group_find(gate->tube, jsm_gate_name(gate));
+    return g != NULL ? view_of(g)
+                     : with_gate((struct jsm_group_view){.name = jsm_gate_name(gate)}, gate);
+}
+
 uint32_t jsm_read_top_groups(const struct jsm *m,
                              uint32_t tube,
                              enum jsm_group_order order,
                              struct jsm_group_view *out,
                              uint32_t max)
 {
-    const struct jsm_groups *groups = tube_at(m, tube)->groups;
     CB_ASSERT(max <= JSM_TOP_GROUPS_MAX);
-    if (groups == NULL) {
-        return 0;
-    }
-    bool is_by_size = order == JSM_GROUPS_LARGEST;
-    struct frontier f = {.heap = is_by_size ? &groups->by_size : &groups->blocked, .n = 1};
+    struct frontier f = {.heap = heap_of(tube_at(m, tube), order), .n = 1};
     uint32_t n = 0;
-    for (; n < max && n < f.heap->len; n++) {
-        const struct cb_heap_node *node = take_least(&f);
-        out[n] = view_of(is_by_size ? CB_CONTAINER(node, struct jsm_group, by_size)
-                                    : CB_CONTAINER(node, struct jsm_group, by_blocked));
+    for (; f.heap != NULL && n < max && n < f.heap->len; n++) {
+        out[n] = view_at(take_least(&f), order);
     }
     return n;
 }

@@ -2,6 +2,7 @@
 #include "common/base/cb_peer.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/group.h"
+#include "node/jsm/features/unique.h"
 #include "node/jsm/features/window.h"
 #include "node/jsm/seam/seam.h"
 #include "node/jsm/views/views.h"
@@ -67,23 +68,11 @@ bool jsm_read_tube(const struct jsm *m, struct cb_span name, struct jsm_tube_vie
     return t != NULL;
 }
 
-/* A put that matches the job resets its `reserves`, and an update also raises its version. */
-static uint64_t revision_of(const struct jsm_job *j)
-{
-    const struct jsm_extras *x = jsm_extras_of(j);
-    if (x->key_len == 0) {
-        return CB_REVISION_FINAL;
-    }
-    return jsm_has(j->tube->machine, JSM_RULE_BODY_VERSIONS)
-               ? CB_REVISION_FINAL + 1 + 2 * x->version + (j->reserves > 0)
-               : CB_REVISION_UNKNOWN;
-}
-
 /* A standby becomes a put when its timer runs. */
 bool jsm_read_keeps_revision(const struct jsm *m, uint64_t id, uint64_t revision)
 {
     const struct jsm_job *j = jsm_job_get(m, id);
-    return j != NULL && revision_of(j) == revision && !jsm_standbys_exist_for(j->tube);
+    return j != NULL && jsm_unique_revision(j) == revision && !jsm_standbys_exist_for(j->tube);
 }
 
 void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_view *out)
@@ -99,7 +88,7 @@ void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_v
         .body = jsm_body_span(j->body),
         .is_away = j->body->is_evicted,
         .extras = jsm_ask_extras(j),
-        .revision = revision_of(j),
+        .revision = jsm_unique_revision(j),
 #define CB_STORED(name, type, key, level, tag) .name = j->name,
 #include "common/base/cb_job_stat.def"
     };

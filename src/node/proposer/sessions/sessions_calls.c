@@ -63,14 +63,17 @@ void sessions_hold_calls(struct sessions *all, bool hold)
     }
 }
 
-/* No operation has a revision, so the leader compares it with the applied state. That is exact only
- * if no put can come between that state and the operation in the log. */
+/* Below JOB_DELETE_REVISION, the leader compares a revision with the applied state. That is exact
+ * only if no put can come between that state and the operation in the log. */
 bool sessions_add_operation(struct sessions *all, struct draft *d, const struct jsm_item *operation)
 {
     uint64_t revision = cb_load_le(cb_buf_span(&all->calls.revisions).ptr, sizeof(revision));
     struct jsm_item item = *operation;
     if (revision == 0) {
         d->may_put |= item.command.op != CB_OP_JOB_DELETE;
+    } else if (jsm_read_rule(all->ctx->machine, JSM_RULE_COUNT_MATCHES)) {
+        item.command.op = CB_OP_JOB_DELETE_REVISION;
+        item.command.position = revision;
     } else if (d->may_put || pipeline_bytes(all->pipeline) > 0) {
         d->is_barrier = true;
         return false;

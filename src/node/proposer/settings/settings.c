@@ -153,7 +153,8 @@ static void add_space_item(struct draft *d, bool is_short)
 static bool is_delete(uint32_t op)
 {
     return op == CB_OP_DELETE || op == CB_OP_DELETE_IF || op == CB_OP_DELETE_HERE ||
-           op == CB_OP_DELETE_HERE_IF || op == CB_OP_DELETE_IN || op == CB_OP_JOB_DELETE;
+           op == CB_OP_DELETE_HERE_IF || op == CB_OP_DELETE_IN || op == CB_OP_JOB_DELETE ||
+           op == CB_OP_JOB_DELETE_REVISION;
 }
 
 bool settings_add_if_refused(struct settings *s, struct draft *d, const struct jsm_item *request)

@@ -83,7 +83,7 @@ send_error_text(struct engine_client *c, struct client_slot *s, struct bs_comman
         reply_word(c, s, BS_REPLY_BAD_FORMAT);
         return;
     }
-    /* A connection that the cluster does not know has held no job. */
+    /* A text must not open a connection, which a full cluster may refuse. */
     if (session_may_request(c->engine->session, CB_OP_JOB_ERROR) && c->conn.is_known &&
         result.id <= CB_ID_MAX) {
         const struct cb_command request = {.op = CB_OP_JOB_ERROR, .id = result.id};

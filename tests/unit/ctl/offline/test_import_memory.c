@@ -115,7 +115,8 @@ static void seeding_frees_stored_jobs(void **state)
     policy.values[CB_POLICY_UNIQUE] = (struct cb_policy_value){.is_set = true};
     policy.values[CB_POLICY_EXPIRE] = (struct cb_policy_value){.is_set = true, .n = 60};
     cb_policy_encode(&set, &policy);
-    archive_pause_add(&pauses, &(struct archive_pause){cb_span_str("early"), 4 * SAMPLE_NS});
+    archive_pause_add(
+        &pauses, &(struct archive_pause){.tube = cb_span_str("early"), .until_ns = 4 * SAMPLE_NS});
     archive_path(path, "%s/node", dir);
     struct archive_sink *sink = seed_sink(
         &(struct seed_config){.dir = path, .member = "a=host-a:7", .policies = cb_buf_span(&set)},

@@ -36,7 +36,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
     [6] = {0x78108b6396b124e1, 0x51396cd0b397e741, 0xc70815b12a1f22ff, 0xe82eeb23e018ae8a},
     [7] = {0xaf36cbfc6e66df83, 0x822eb86bebeafcc9, 0xa6b5e35a766f330b, 0xe2a458c2ef9ad9c0},
-    [8] = {0x46f1790ef690d449, 0x9ad79cf5a0d54b89, 0xdcdbbadb44705549, 0xe2a458c2ef9ad9c0},
+    [8] = {0x21d2a5216991962a, 0xe8edba40e012aded, 0x6598477a6570bd6a, 0x400d393078214b1f},
 };
 
 struct run {
@@ -121,6 +121,8 @@ static void set_operator_fields(struct run *r, struct cb_command *c)
     c->kicks = below(r, 2);
     if (c->op == CB_OP_CONN_SET) {
         c->body = cb_span_str(below(r, 2) == 0 ? "a b default" : "default a");
+    } else if (c->op == CB_OP_GROUP_PAUSE || c->op == CB_OP_LOAD_GROUP_PAUSE) {
+        c->body = cb_span(&"12"[below(r, 2)], 1);
     } else if (c->op == CB_OP_NAMESPACE_CAPS) {
         c->id %= 8;
     } else if (c->op == CB_OP_SCHEDULES_SET || c->op == CB_OP_SCHEDULE_STEP) {
@@ -170,6 +172,11 @@ static void set_group_fields(struct run *r, struct cb_command *c)
             .values[CB_POLICY_GROUP] = {.is_set = true, .n = 1, .text = cb_span_str("0")}};
         for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
             p.values[keys[i]] = (struct cb_policy_value){.is_set = true, .n = below(r, 2)};
+        }
+        if (r->level >= JSM_LEVEL_ALLOWANCE) {
+            p.values[CB_POLICY_GROUP_RATE] =
+                (struct cb_policy_value){.is_set = true, .n = 2, .second = 3};
+            p.values[CB_POLICY_GROUP_BACKOFF] = (struct cb_policy_value){.is_set = true, .n = 1};
         }
         cb_buf_clear(&r->body);
         cb_policy_encode(&r->body, &p);

@@ -115,6 +115,7 @@ static struct cb_policy_value any_value(struct seeded_log *l, enum cb_policy_key
     case CB_POLICY_BACKOFF:
         v.second = v.n + below(l, 8);
         break;
+    case CB_POLICY_GROUP_RATE:
     case CB_POLICY_RATE:
         v.second = percent(l, 30) ? 60 : 1;
         v.n *= v.second > 1 ? 4 : 1;
@@ -133,6 +134,12 @@ static struct cb_policy_value any_value(struct seeded_log *l, enum cb_policy_key
     return v;
 }
 
+/* The logs of released feature levels must not change. */
+static unsigned keys_end(const struct seeded_log *l)
+{
+    return l->last_level > JSM_LEVEL_ORDER ? CB_POLICY_KEY_END : CB_POLICY_KEEP;
+}
+
 static struct cb_span any_policies(struct seeded_log *l)
 {
     static const char *const patterns[] = {"*", "a*", "a", "default", "n/*"}; /* sorted */
@@ -140,7 +147,7 @@ static struct cb_span any_policies(struct seeded_log *l)
     for (size_t i = 0; i < COUNT(patterns); i++) {
         struct cb_policy p = {.pattern = cb_span_str(patterns[i])};
         bool is_used = percent(l, i == 0 ? 85 : 25);
-        for (unsigned key = 0; is_used && key < CB_POLICY_KEEP; key++) {
+        for (unsigned key = 0; is_used && key < keys_end(l); key++) {
             bool is_preferred = (l->keys >> key & 1) != 0;
             if (may_use(l, cb_policy_specs[key].level) && percent(l, is_preferred ? 80 : 6)) {
                 p.values[key] = percent(l, 5) ? (struct cb_policy_value){.is_set = true}
@@ -244,6 +251,7 @@ static uint32_t name_job(struct seeded_log *l, struct cb_command *c, unsigned st
     cb_buf_append(new_text(l), job.tube.ptr, job.tube.len);
     c->tube = job.id != 0 ? cb_buf_span(&l->texts[l->n_texts - 1]) : any_tube(l);
     c->kicks = job.kicks;
+    c->position = c->op == CB_OP_JOB_DELETE_REVISION ? job.revision : 0;
     return job.reserves;
 }
 
@@ -263,6 +271,7 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
         c.body = any_schedule_step(l);
         break;
     case CB_OP_JOB_DELETE:
+    case CB_OP_JOB_DELETE_REVISION:
     case CB_OP_JOB_BURY:
     case CB_OP_JOB_KICK:
         c.reserves = name_job(l, &c, JSM_STATES_ALL);
@@ -273,6 +282,7 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
         c.note = percent(l, 60) ? cb_span_str(tubes[below(l, COUNT(tubes))]) : CB_SPAN_NULL;
         break;
     case CB_OP_TUBE_PAUSE:
+    case CB_OP_GROUP_PAUSE:
         c.tube = any_tube(l);
         c.delay = any_seconds(l);
         break;
@@ -298,6 +308,9 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
         if (op != CB_OP_LOAD_FIND) {
             set_load_fields(l, &c);
         }
+    }
+    if (op == CB_OP_GROUP_PAUSE || op == CB_OP_LOAD_GROUP_PAUSE) {
+        c.body = cb_span(&"012"[below(l, 3)], 1);
     }
     add(l, (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = c});
 }
@@ -328,7 +341,8 @@ static struct cb_command any_command(struct seeded_log *l,
     struct cb_command c = {.op = op, .conn = conn->number};
     struct jsm_job_view job = {0};
     bool is_own = op == CB_OP_RELEASE || op == CB_OP_BURY || op == CB_OP_TOUCH ||
-                  op == CB_OP_RESERVE_AGAIN || (op == CB_OP_DELETE && percent(l, 70));
+                  op == CB_OP_RESERVE_AGAIN || op == CB_OP_JOB_ERROR ||
+                  (op == CB_OP_DELETE && percent(l, 70));
     bool is_usual = cb_op_is_put(op) && percent(l, 70); /* a resend repeats all arguments */
     if ((fields & CB_FIELD_BIT(id)) != 0) {
         c.id = is_own && conn->n_held > 0
@@ -607,12 +621,14 @@ static void choose_weights(struct seeded_log *l)
         [CB_OP_PAUSE_KEPT] = 1,
         [CB_OP_PUT_LATE] = 8, [CB_OP_CONN_ARRIVED] = 3, [CB_OP_RESERVE_AGAIN] = 3,
         [CB_OP_JOB_DELETE] = 1, [CB_OP_JOB_BURY] = 1, [CB_OP_JOB_KICK] = 1,
-        [CB_OP_TUBE_PAUSE] = 1, [CB_OP_NAMESPACE_CAPS] = 1};
+        [CB_OP_TUBE_PAUSE] = 1, [CB_OP_NAMESPACE_CAPS] = 1, [CB_OP_JOB_ERROR] = 4,
+        [CB_OP_GROUP_PAUSE] = 2, [CB_OP_LOAD_GROUP_PAUSE] = 1, [CB_OP_JOB_DELETE_REVISION] = 1};
     /* clang-format on */
     static const uint8_t factors[] = {0, 1, 1, 1, 2, 6};
     for (uint32_t op = 1; op < CB_OP_END; op++) {
         if (op == CB_OP_NAMESPACE_OPEN ||
-            (op != CB_OP_JOB_ERROR && cb_op_specs[op].level <= l->last_level)) {
+            ((op != CB_OP_JOB_ERROR || l->last_level > JSM_LEVEL_ORDER) &&
+             cb_op_specs[op].level <= l->last_level)) {
             l->weights[op] = usual[op] * (uint32_t)factors[below(l, COUNT(factors))];
         }
     }
@@ -658,12 +674,15 @@ void seeded_log_init(struct seeded_log *l, uint64_t seed, uint32_t level, uint32
     l->jobs_max = percent(l, 10) ? 400 : 10 + below(l, 50);
     l->seconds_max = percent(l, 60) ? 3 : 20;
     l->tick_ns = tick_ms[below(l, COUNT(tick_ms))] * CB_NS_PER_MS;
-    for (unsigned key = 0; key < CB_POLICY_KEEP; key++) {
+    for (unsigned key = 0; key < keys_end(l); key++) {
         if (cb_policy_specs[key].level <= level && percent(l, 35)) {
             l->keys |= UINT64_C(1) << key;
         }
     }
     choose_weights(l);
+    if (level == JSM_LEVEL_ORDER && seed >= 400) { /* the earlier logs were recorded without it */
+        l->weights[CB_OP_JOB_ERROR] = 20;
+    }
     if (percent(l, 50)) {
         choose_small_limits(l);
     }

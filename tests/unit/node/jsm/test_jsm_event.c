@@ -67,9 +67,10 @@ static void a_dead_letter_stays_in_the_history_of_its_origin(void **state)
            "put reserved released dead-lettered deleted-by-other");
 }
 
-static void an_error_needs_the_last_holder_but_no_policy(void **state)
+static void an_error_needs_the_holders_proxy_but_no_policy(void **state)
 {
-    expect(*state, "c1> put 0 0 5 x; c1> error 1 a; c1> reserve; c2> error 1 a", "");
+    expect(*state, "c1> put 0 0 5 x; c1> error 1 a; c1> reserve; d1> error 1 a", "");
+    expect(*state, "c2> error 1 a", "error?");
     expect(*state, "c1> error 1 a; c1> release 1 0 0; c1> error 1 a", "error? error?");
     expect(*state, "c2> reserve; c1> error 1 a; c2> delete 1; c2> error 1 a", "error?");
     assert_int_equal(jsm_read_foreign_errors(jsm_script_machine(*state)), 3);
@@ -83,7 +84,7 @@ int main(void)
         TEST(only_tubes_with_keep_have_events),
         TEST(its_worker_is_the_connection_that_held_it_last),
         TEST(a_dead_letter_stays_in_the_history_of_its_origin),
-        TEST(an_error_needs_the_last_holder_but_no_policy),
+        TEST(an_error_needs_the_holders_proxy_but_no_policy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

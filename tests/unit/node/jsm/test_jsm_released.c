@@ -27,13 +27,13 @@
 #include "support/jsm_store.h"
 #include "unit/node/jsm/seeded_log.h"
 
-enum { ENTRIES = 300, SEEDS_MAX = 400 };
+enum { ENTRIES = 300, SEEDS_MAX = 420 };
 
 struct digests {
     uint64_t results, records, reads;
 };
 
-/* Feature levels 1 to 6 were recorded with release 0.4.0. */
+/* Feature levels 1 to 6 were recorded with release 0.4.0, and 7 with 0.6.0. */
 static const struct {
     uint32_t seeds;
     uint64_t results, records;
@@ -44,8 +44,8 @@ static const struct {
     [4] = {60, 0x70cea172be0407b6, 0xfc09ff3f676fa9b9},
     [5] = {160, 0x11293ead29cd5990, 0x3a8e204b20e7a399},
     [6] = {400, 0xa34490aa66931bda, 0x481efa7705f91237},
-    [7] = {400, 0xcc0eb4ad210939a2, 0xc99fcbabb561fb95},
-    [8] = {100, 0x29e5ba532218ee0d, 0x563a0bc72e9cc750},
+    [7] = {420, 0x6459fa6c057d50d8, 0x5a7d11874ed8b3bc},
+    [8] = {100, 0x4d7ff7047c43bb30, 0x0d6c7e10d614e974},
 };
 
 #define FOLD(digest, ...)                                                                          \
