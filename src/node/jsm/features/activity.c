@@ -241,6 +241,9 @@ void jsm_activity_touch(struct jsm_job *j)
 void jsm_activity_run_ends(const struct jsm_job *j)
 {
     add_duration(j->tube, JSM_RAN, jsm_activity_running_ns(j));
+    /* A worker is active until its run ends, however long ago that began. */
+    j->holder->served[0] =
+        j->holder->served[0] >> 32 << 32 | (uint32_t)(j->tube->machine->now_ns / CB_NS_PER_S);
     j->tube->last_run_ns = j->tube->machine->now_ns;
     if (j->tube->activity != NULL) {
         struct jsm_slice *s = current_slice(j->tube);
