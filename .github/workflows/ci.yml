@@ -11,5 +11,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # tests build earlier releases from the history
+      # Only these versions are enforced.
+      - run: sudo apt-get update && sudo apt-get install -y clang-tidy-14 clang-format-14
       # The tests create network namespaces and mounts, so they need root.
       - run: sudo git config --global --add safe.directory "$PWD" && sudo .ci/run

@@ -20,10 +20,10 @@ find_formatter()
 check()
 {
     cd "$1"
-    if git -c safe.directory='*' rev-parse --git-dir >/dev/null 2>&1; then
+    if [ -e .git ]; then
         git -c safe.directory='*' ls-files -z --cached --others --exclude-standard '*.c' '*.h'
     else
-        find . -name '*.[ch]' -print0
+        find . \( -path ./build -o -path './build-*' -o -name node_modules \) -prune -o -name '*.[ch]' -print0
     fi | xargs -0 -r ls -d 2>/dev/null | xargs -r "$formatter" --style=file --dry-run -Werror
 }
 

@@ -41,7 +41,7 @@ def references(root, path):
 
 def check(root):
     # An installed copy may be inside a folder that git ignores.
-    paths = lintlib.files(root) if (root / ".git").exists() else sorted(p for p in root.rglob("*") if p.is_file())
+    paths = lintlib.files(root)
     found = [f"{path.relative_to(root)}: {link}: {why}" for path in paths
              for folder, link in references(root, path) if (why := problem(root, folder, link))]
     return found if (root / "README.md").exists() else [f"{root} has no README.md"]

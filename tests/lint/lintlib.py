@@ -7,17 +7,17 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+GENERATED = re.compile(r"^build(-[^/]*)?/|(^|/)(node_modules|__pycache__)/")
 
 
 def files(root, *suffixes):
-    """The files of a git tree that are tracked or would be, or all files where there is no git."""
-    git = ["git", "-c", "safe.directory=*", "-C", str(root), "ls-files", "-z"]
-    listed = subprocess.run(git + ["--cached", "--others", "--exclude-standard"],
-                            capture_output=True, check=False)
-    if listed.returncode == 0:
-        paths = [root / name for name in listed.stdout.decode().split("\0") if name]
+    """The files of a git tree that are tracked or would be. A source archive has no git, or is inside another tree."""
+    if (root / ".git").exists():
+        listed = subprocess.check_output(["git", "-c", "safe.directory=*", "-C", root, "ls-files", "-z", "--cached",
+                                          "--others", "--exclude-standard"], text=True)
+        paths = [root / name for name in listed.split("\0") if name]
     else:
-        paths = list(root.rglob("*"))
+        paths = [path for path in root.rglob("*") if not GENERATED.search(path.relative_to(root).as_posix())]
     return sorted(p for p in set(paths) if p.is_file() and (not suffixes or p.suffix in suffixes))
 
 

@@ -18,6 +18,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RELEASE = "4865a57"
 SKIPPED = 77
+CLANG_TIDY = shutil.which("clang-tidy-14")  # each version has other checks
 HAS_PHPCS = shutil.which("phpcs") is not None  # Debian 13 has no package of it
 # The first exception asks for C11 Annex K, which glibc does not have. The second is about speed only.
 ANALYZER = ("clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling,"
@@ -41,9 +42,9 @@ def new_files():
 
 def command_for(root, name, build, headers):
     """Returns the command that checks the file, or None. Headers are checked through the new files that use them."""
-    if name.endswith(".c"):
+    if name.endswith(".c") and CLANG_TIDY:
         analyzer = [f"--checks={ANALYZER}", *ANALYZER_LIMIT] if name.startswith("src/") else []
-        return ["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", "-p", build, *analyzer,
+        return [CLANG_TIDY, "--quiet", f"--config-file={ROOT}/.clang-tidy", "-p", build, *analyzer,
                 "--header-filter=" + "|".join(headers), "--extra-arg=-w", f"--extra-arg=-I{root}/src",
                 f"--extra-arg=-I{root}/tests", "--extra-arg=-Wno-ignored-optimization-argument", name]
     if name.endswith(".py"):
@@ -86,9 +87,9 @@ def check(root, names, build):
 def self_test():
     null = "int f(void) { int *p = 0; return *p; }\n"
     samples = {
-        "src/null.c": (null, "NullDereference"),
+        "src/null.c": (null, CLANG_TIDY and "NullDereference"),
         "tests/null.c": (null, None),
-        "tests/same.c": ("int f(int a) { return a - a; }\n", "redundant-expression"),
+        "tests/same.c": ("int f(int a) { return a - a; }\n", CLANG_TIDY and "redundant-expression"),
         "tests/unused.py": ("import os\n", "F401"),
         "scripts/wrong.py": ("n: int = '1'\n", "assignment"),
         "tests/broken.php": ("<?php f(;\n", "Errors parsing"),
@@ -118,6 +119,8 @@ def main():
     except subprocess.CalledProcessError:
         print(f"skipped: the history of this clone does not contain {RELEASE}")
         return SKIPPED
+    if not CLANG_TIDY:
+        print("clang-tidy-14 is missing, so C files are not checked")
     if not HAS_PHPCS:
         print("phpcs is missing, so only the syntax of the Laravel package is checked")
     found = check(ROOT, names, pathlib.Path(sys.argv[1]).resolve())

@@ -139,7 +139,8 @@ HEADER = """/* Things.
 #endif
 """
 BODY = "#include \"node/a.h\"\n\nint a_f(void)\n{\n%s}\n"
-GOOD = {"src/node/a.h": HEADER % "int a_f(void);", "src/node/a.c": BODY % "    return 0;\n", "README.md": "two  \n"}
+GOOD = {"src/node/a.h": HEADER % "int a_f(void);", "src/node/a.c": BODY % "    return 0;\n", "README.md": "two  \n",
+        "build/logs/a.log": "not ours \n"}
 BAD = [
     ("a long line", {"src/node/a.c": BODY % ("    /* " + "x" * 100 + " */\n")}, "columns"),
     ("a tab", {"src/node/a.c": BODY % "\treturn 0;\n"}, "a tab"),
