@@ -1,6 +1,7 @@
 # Every third-party library of coolbeans, once, with its reason. Each is a Debian package;
 # scripts/packages lists the package names. A header of a library is included from one folder only.
 find_package(PkgConfig REQUIRED)
+set(CB_DEPS_PREFIX ${CMAKE_SOURCE_DIR}/build/deps CACHE PATH "Where scripts/setup has built the libraries that the system lacks")
 
 # Event loop, sockets, timers, signals in both daemons.
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv>=1.44)
@@ -8,11 +9,17 @@ pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv>=1.44)
 # structs, whose fields lie elsewhere in another release, under the same soname; 0.15 (Debian 12's own)
 # even loses acknowledged jobs (Raft paper, figure 8). A node looks at the library that it loads as well.
 set(CB_RAFT_VERSION 0.22.1)
-# scripts/setup builds libraft into build/deps if the distribution lacks this version.
-if(NOT CMAKE_CROSSCOMPILING)
-  set(ENV{PKG_CONFIG_PATH} "${CMAKE_SOURCE_DIR}/build/deps/lib/pkgconfig:$ENV{PKG_CONFIG_PATH}")
+file(GLOB built_raft CONFIGURE_DEPENDS ${CB_DEPS_PREFIX}/lib/libraft.a)
+if(built_raft)
+  set(RAFT_INCLUDEDIR ${CB_DEPS_PREFIX}/include)
+  set(RAFT_LIBDIR ${CB_DEPS_PREFIX}/lib)
+  add_library(PkgConfig::RAFT INTERFACE IMPORTED)
+  target_link_libraries(PkgConfig::RAFT INTERFACE ${built_raft})
+else()
+  pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft)
 endif()
-pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft)
+# For all targets, so that a test which compiles with an installed libraft also compiles with a built one.
+include_directories(SYSTEM ${RAFT_INCLUDEDIR})
 file(STRINGS ${RAFT_INCLUDEDIR}/raft.h CB_RAFT_LINES REGEX "^#define RAFT_VERSION_(MAJOR|MINOR|RELEASE) ")
 string(REGEX REPLACE "[^0-9;]" "" CB_RAFT_FOUND "${CB_RAFT_LINES}")
 string(REPLACE ";" "." CB_RAFT_FOUND "${CB_RAFT_FOUND}")
@@ -25,11 +32,10 @@ if(NOT CB_RAFT_FOUND STREQUAL CB_RAFT_VERSION)
     "Run scripts/setup, which installs or builds the right version.")
 endif()
 # The durable state behind the job state machine.
-set(CB_LMDB_PREFIX ${CMAKE_SOURCE_DIR}/build/deps CACHE PATH "Where scripts/lmdb.sh has built LMDB, if the system's is unsuitable")
 option(CB_REQUIRE_LARGE_PAGES "Fail if LMDB does not support pages above 4 KiB (for packages)" OFF)
-file(GLOB built_lmdb CONFIGURE_DEPENDS ${CB_LMDB_PREFIX}/lib/liblmdb.a)
+file(GLOB built_lmdb CONFIGURE_DEPENDS ${CB_DEPS_PREFIX}/lib/liblmdb.a)
 if(built_lmdb)
-  set(LMDB_INCLUDE_DIR ${CB_LMDB_PREFIX}/include)
+  set(LMDB_INCLUDE_DIR ${CB_DEPS_PREFIX}/include)
   set(LMDB_LIBRARY ${built_lmdb})
 else()
   find_path(LMDB_INCLUDE_DIR lmdb.h REQUIRED)

@@ -6,8 +6,6 @@ LOGS=$ROOT/build/logs
 # Debian's own tools first: a python3 or ruby from elsewhere does not see Debian's client libraries.
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin:$PATH
 export PYTHONPATH=$ROOT/tests/support${PYTHONPATH:+:$PYTHONPATH}
-# For a libraft that scripts/setup built. Tests also compile earlier releases, whose CMake files do not search there.
-[ ! -d "$ROOT/build/deps" ] || export PKG_CONFIG_PATH=$ROOT/build/deps/lib/pkgconfig${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
 SECONDS=0
 
 # Prints the comment at the top of the running script.

@@ -39,6 +39,7 @@ def all_checks() -> Iterator[Check]:
         yield Check(f"long/{test['name']}", ctest("release", "-C", "long", "-j3"), "release", is_ctest_test=True)
     yield Check("build/image", ["tests/package/image.sh", "build/image"])
     yield Check("build/source", ["tests/package/source.sh", "build/source"])
+    yield Check("build/source-debian-12", ["tests/package/source.sh", "build/source", "--debian-12"])
     yield Check("build/source-as-ubuntu", ["tests/package/source.sh", "build/source", "--as-ubuntu"])
     for name in sorted(folder.name for folder in ROOT.glob("tests/fuzz/corpus/*")):
         yield Check(f"corpus/{name}", ["scripts/fuzz_one", f"build/fuzz/fuzz/fuzz_{name}", "0", "build/corpus"], "fuzz")

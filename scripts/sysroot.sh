@@ -8,9 +8,8 @@ SOURCE_FORMAT='${Package} ${source:Package}=${source:Version}\n'
 # Prints the libraries in the section [build] of scripts/packages.
 sysroot_packages()
 {
-    echo libc6-dev libraft0/bookworm-backports
-    awk '/^\[/ { on = $1 == "[build]" } on && $1 ~ /-dev$/ { print $1 ($2 == "libraft" ? "/bookworm-backports" : "") }' \
-        "$ROOT/scripts/packages"
+    echo libc6-dev
+    awk '/^\[/ { on = $1 == "[build]" } on && $1 ~ /-dev$/ && $2 != "libraft" { print $1 }' "$ROOT/scripts/packages"
 }
 
 # sysroot_make ARCH: does nothing if the directory already has the packages.
@@ -25,7 +24,6 @@ sysroot_make()
     [ "$(id -u)" = 0 ] || mode=chrootless
     logged "sysroot-$1" mmdebstrap --mode="$mode" --variant=extract --architectures="$1" --include="$packages" \
         --aptopt='Acquire::Retries "3"' --skip=check/qemu,chroot/mount \
-        --setup-hook='cd "$1/etc/apt" && sed -n "1s/ bookworm / bookworm-backports /p" sources.list >sources.list.d/backports.list' \
         --extract-hook='mkdir "$1/debs" && cp "$1"/var/cache/apt/archives/*.deb "$1/debs"' bookworm "$SYSROOT" || exit 1
     for deb in "$SYSROOT"/debs/lib*.deb "$SYSROOT"/debs/zlib*.deb; do
         dpkg-deb --show --showformat="$SOURCE_FORMAT" "$deb" >>"$SYSROOT/sources"

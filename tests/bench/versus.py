@@ -13,7 +13,7 @@ import statistics
 import subprocess
 import sys
 
-from cbtest import ROOT, generator, testing
+from cbtest import ROOT, generator, releases, testing
 from cbtest.cluster import Cluster
 
 FIRST_RELEASE = "29a3497"
@@ -35,7 +35,7 @@ def build(commit):
         archive = subprocess.run(["git", "archive", commit], cwd=ROOT, check=True, stdout=subprocess.PIPE).stdout
         subprocess.run(["tar", "x", "-C", folder], input=archive, check=True)
         for words in (["--preset", "release", "-DCB_TESTS=OFF"], ["--build", "--preset", "release"]):
-            subprocess.run(["cmake", *words], cwd=folder, check=True, stdout=subprocess.DEVNULL)
+            subprocess.run(["cmake", *words], cwd=folder, env=releases.ENVIRONMENT, check=True, stdout=subprocess.DEVNULL)
     return binaries
 
 

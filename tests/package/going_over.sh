@@ -25,7 +25,7 @@ install_first_release()
     local prefix=$WORK/$1/usr/local etc=$WORK/$1/etc/coolbeans daemon
     mkdir -p "$prefix"/lib/{systemd/system,sysusers.d} "$etc"
     cp "$OLD"/* "$prefix/bin/"
-    copy_old_libraries "$prefix/lib/"
+    copy_old_libraries "$OLD/coolbeans-node" "$prefix/lib/"
     old_file coolbeans.sysusers.in >"$prefix/lib/sysusers.d/coolbeans.conf"
     for daemon in node proxy; do
         old_file "coolbeans-$daemon.service.in" >"$prefix/lib/systemd/system/coolbeans-$daemon.service"

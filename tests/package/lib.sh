@@ -95,10 +95,10 @@ build_newer()
     done
 }
 
-# copy_old_libraries DIR: copies the libraries that earlier releases load, and that today's packages do not depend on.
+# copy_old_libraries PROGRAM DIR: copies the libraries that an earlier release loads, and that today's packages do not depend on.
 copy_old_libraries()
 {
-    cp "$(pkg-config --variable=libdir raft)/libraft.so.0" "$(cc -print-file-name=liblmdb.so.0)" "$1"
+    ldd "$1" | awk '$1 ~ /^lib(raft|lmdb)[.]/ { print $3 }' | xargs cp -t "$2"
 }
 
 # make MACHINE [without]: with the packages in /srv/packages; without: there never was a beanstalkd.

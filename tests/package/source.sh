@@ -1,9 +1,11 @@
 #!/bin/bash
-# Clones the checked-out commit into a fresh Debian 13 root, and runs scripts/run --check and scripts/test there as a sudo user.
-# It takes about 30 minutes of CPU time.
+# Copies the checked-out commit into a fresh Debian root, and runs scripts/run --check and scripts/test there as a sudo user.
+# They must leave apt's sources unchanged. It takes about 30 minutes of CPU time.
 #
-# usage: source.sh WORK_DIR [--as-ubuntu]
+# usage: source.sh WORK_DIR [--debian-12 | --as-ubuntu]
 #
+# The default is a shallow clone on Debian 13, made as Git for Windows makes it.
+# --debian-12 uses a source archive on Debian 12, without the backports.
 # --as-ubuntu makes the root look like Ubuntu 24.04, without a libraft package. scripts/setup must then build libraft, here from
 # the archive in Debian's source package. Only scripts/run --check follows.
 # runs: docs/operations/source.md#from-source:1,2
@@ -12,6 +14,9 @@ PAGE=operations/source.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 DEBIAN=$WORK/debian
+SUITE=trixie
+COPY='git clone --depth 1 --config core.autocrlf=true file:///srv/coolbeans.git'
+[ "${2-}" != --debian-12 ] || SUITE=bookworm COPY='git -C /srv/coolbeans.git archive --prefix=coolbeans/ main | tar -x'
 
 enter()
 {
@@ -42,9 +47,9 @@ as_user()
 
 make_root()
 {
-    local image=$KEPT/bare-trixie-amd64.tar
+    local image=$KEPT/bare-$SUITE-amd64.tar
     if [ ! -s "$image" ]; then
-        mmdebstrap --quiet --format=tar --variant=minbase trixie "$image.new"
+        mmdebstrap --quiet --format=tar --variant=minbase "$SUITE" "$image.new"
         mv "$image.new" "$image"
     fi
     mkdir "$DEBIAN"
@@ -58,7 +63,7 @@ make_root()
         useradd --create-home --shell /bin/bash user
         echo 'user ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/user
         chown -R user /srv/coolbeans.git
-        runuser --login user --command 'git clone file:///srv/coolbeans.git'" >"$WORK/said" 2>&1
+        runuser --login user --command '$COPY'" >"$WORK/said" 2>&1
 }
 
 # setup_fails OS_RELEASE ARGUMENTS PATTERN
@@ -67,6 +72,12 @@ setup_fails()
     printf '%b' "$1" >"$DEBIAN/usr/lib/os-release"
     ! as_user offline "scripts/setup $2" >"$WORK/said" 2>&1 || fail "scripts/setup $2 succeeded with $1"
     expect scripts/setup "$(cat "$WORK/said")" "$3"
+}
+
+refuses_a_path()
+{
+    ! as_user offline 'ln -s coolbeans "../a b"; "../a b/scripts/package" --tarball' >"$WORK/said" 2>&1 || fail 'a space is accepted'
+    expect scripts/package "$(cat "$WORK/said")" 'cannot build in .*/a b'
 }
 
 as_ubuntu()
@@ -87,7 +98,10 @@ if [ "${2-}" = --as-ubuntu ]; then
     as_ubuntu
     ONLY=':2$' check_all_run
 else
+    refuses_a_path
+    sources=$(grep -r '' "$DEBIAN"/etc/apt/sources.list*)
     as_user online "$(page 'From source' 1)"
+    [ "$(grep -r '' "$DEBIAN"/etc/apt/sources.list*)" = "$sources" ] || fail "apt's sources have changed"
     ONLY=':1$' check_all_run
 fi
 say passed

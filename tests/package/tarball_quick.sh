@@ -18,6 +18,7 @@ is_complete()
     done
     cmp /usr/share/zoneinfo/Europe/Berlin "$TREE/share/coolbeans/zoneinfo/Europe/Berlin"
     diff -r "$ROOT/proto" "$TREE/share/coolbeans/proto"
+    grep -qs Canonical "$TREE"/share/doc/coolbeans/licences/*raft*.txt || fail "libraft's copyright is missing"
     for file in "$TREE"/lib/coolbeans/*; do
         licence=$(awk -v name="${file##*/}" '$1 == name && $3 ~ /=/ { print $2 }' "$TREE/share/doc/coolbeans/licences/INDEX")
         [ -f "$TREE/share/doc/coolbeans/licences/$licence" ] || fail "${file##*/} has no licence or no source"

@@ -133,6 +133,7 @@ class Tree:
 
     def configure(self):
         run(["cmake", "-S", self.path, "-B", self.build_path, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=RelWithDebInfo",
+             f"-DCB_DEPS_PREFIX={ROOT}/build/deps",
              "-DCB_TESTS=ON", "-DCB_WERROR=OFF", "-DCB_LTO=OFF"], "The copied tree cannot be configured")
 
     def build(self, what):

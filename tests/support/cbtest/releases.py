@@ -20,6 +20,8 @@ GIT = ["git", "-C", ROOT, "-c", "safe.directory=*"]
 PROGRAMS = ("coolbeans-node", "coolbeans-proxy", "coolbeans")
 # The last -O wins. The tests need an old release's behaviour, not its speed, and this halves the build time.
 UNOPTIMISED = '#!/bin/sh\nexec "$@" -O0 -g0\n'
+# For a libraft that scripts/setup has built.
+ENVIRONMENT = {**os.environ, "PKG_CONFIG_PATH": f"{ROOT}/build/deps/lib/pkgconfig:{os.getenv('PKG_CONFIG_PATH', '')}"}
 
 
 def skip_without(commit=FIRST):
@@ -38,7 +40,7 @@ def _build(into, commit):
     for words in (["-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCB_TESTS=OFF",
                    "-DCB_WERROR=OFF", f"-DCMAKE_C_COMPILER_LAUNCHER={launcher}"],
                   ["--build", build, "-j", "2", "--target", *PROGRAMS]):
-        done = subprocess.run(["cmake", *words], capture_output=True, text=True, check=False)
+        done = subprocess.run(["cmake", *words], env=ENVIRONMENT, capture_output=True, text=True, check=False)
         testing.check(done.returncode == 0, f"cannot build {commit}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
     (build / "bin").rename(into / "bin")
     shutil.rmtree(build)

@@ -3,7 +3,7 @@
 # runs: deploy/examples/three-hosts/README.md#on-each-host:1,2,3 #check-the-cluster:1,2
 
 import os
-import pathlib
+import re
 import shutil
 import subprocess
 
@@ -26,11 +26,12 @@ def outside(host, *prefix):
 
 
 def install(*cluster):
-    library = pathlib.Path(subprocess.check_output(["pkg-config", "--variable=libdir", "raft"], text=True).strip())
+    loaded = subprocess.check_output(["ldd", f"{cluster[0].build}/bin/coolbeans-node"], text=True)
     for number, host in enumerate(cluster, 1):
         network = ["nsenter", "--target", host.pid, "--net"]
         subprocess.run([*network, "ip", "address", "add", f"192.0.2.1{number}/24", "dev", "eth0"], check=True)
-        shutil.copy(library / "libraft.so.0", host.root / "usr/lib")  # in place of scripts/setup
+        for library in re.findall(r"/\S*/libraft\S*", loaded):
+            shutil.copy(library, host.root / "usr/lib")  # in place of scripts/setup
         shutil.copytree(ROOT / EXAMPLE, host.cwd / EXAMPLE)
         manual.follow(f"{PAGE}#on-each-host", outside(host), 1, replace={"build/release": str(host.build)})
         manual.follow(f"{PAGE}#on-each-host", outside(host, *network), 2)
