@@ -38,9 +38,10 @@ static void parse_errors(struct cb_span in, uint32_t cut_at)
         struct bs_command command;
         struct cb_span text;
         uint64_t id;
+        uint8_t decoded[BS_ERROR_BODY_MAX];
         (void)!bs_parse(&p, cb_span(in.ptr, in.len / 2 + 1), &used, &command);
         CB_ASSERT(used > 0 && !command.too_big && cb_buf_len(&command.body) <= cut_at);
-        CB_ASSERT(!bs_error_text_parse(cb_buf_span(&command.body), &id, &text) ||
+        CB_ASSERT(!bs_error_text_parse(cb_buf_span(&command.body), decoded, &id, &text) ||
                   (id > 0 && text.len < cut_at));
         cb_buf_fini(&command.body);
     }

@@ -78,8 +78,9 @@ static void
 send_error_text(struct engine_client *c, struct client_slot *s, struct bs_command *command)
 {
     struct cb_span text;
+    uint8_t decoded[BS_ERROR_BODY_MAX];
     struct wire_result result = {.outcome = WIRE_INSERTED};
-    if (!bs_error_text_parse(cb_buf_span(&command->body), &result.id, &text)) {
+    if (!bs_error_text_parse(cb_buf_span(&command->body), decoded, &result.id, &text)) {
         reply_word(c, s, BS_REPLY_BAD_FORMAT);
         return;
     }
