@@ -128,6 +128,19 @@ struct cb_span ctl_text_take_line(struct cb_span *rest)
     return line;
 }
 
+struct cb_span ctl_text_python_reason(struct cb_span text, struct cb_span otherwise)
+{
+    struct cb_span reason = otherwise;
+    for (bool is_in_traceback = false; text.len > 0;) {
+        struct cb_span line = ctl_text_take_line(&text);
+        if (line.len > 0 && line.ptr[0] > ' ') {
+            reason = is_in_traceback ? line : reason;
+            is_in_traceback = cb_span_eq(line, cb_span_str(CTL_TEXT_TRACEBACK));
+        }
+    }
+    return reason;
+}
+
 bool ctl_text_escape_prose(struct cb_buf *out, struct cb_span line, size_t width)
 {
     while (line.len > 0) {

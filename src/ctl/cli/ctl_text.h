@@ -23,6 +23,9 @@ void ctl_text_escape_lines(struct cb_buf *out, struct cb_span bytes);
 bool ctl_text_escape_prose(struct cb_buf *out, struct cb_span line, size_t width);
 /* Takes the first line off `rest`, and returns it without its end. */
 struct cb_span ctl_text_take_line(struct cb_span *rest);
+#define CTL_TEXT_TRACEBACK "Traceback (most recent call last):"
+/* Returns the exception of the last complete Python traceback in `text`, or else `otherwise`. */
+struct cb_span ctl_text_python_reason(struct cb_span text, struct cb_span otherwise);
 /* The start of a body of `size` bytes, without a last character that was cut in two. */
 struct cb_span ctl_text_whole_characters(struct cb_span start, uint64_t size);
 /* The start of a body of `size` bytes, escaped, with "..." when there is more. */

@@ -20,7 +20,7 @@ struct advice {
     bool is_tube;
     unsigned n_warnings;
     struct cb_buf overflow; /* the warnings beyond WARNINGS_MAX */
-    bool has_dedup_window, has_order;
+    bool has_dedup_window, has_order, has_update;
 };
 
 static const struct cb_policy_value *get(const struct advice *a, enum cb_policy_key key)
@@ -241,6 +241,7 @@ static void check(struct advice *a)
     check_dead_letters(a);
     check_namespace(a);
     a->has_dedup_window |= get(a, CB_POLICY_DEDUP_WINDOW) != NULL;
+    a->has_update |= !a->is_tube && cb_policy_updates(a->policy);
 }
 
 static void finish(struct advice *a)
@@ -258,12 +259,18 @@ static void finish(struct advice *a)
                           ? ", once all members are upgraded,"
                           : "");
     }
-    if (a->has_order) {
+    if (a->has_update) {
         cb_buf_append_str(
             a->out,
-            "note: ordered needs workers that retry with release; a framework that "
-            "retries by a new put, as Symfony does, loses the order; Laravel's own driver keeps "
-            "it until a job's last try, and the group then continues without that job\n");
+            "note: on-duplicate=update needs workers that retry with release; a retry by a new "
+            "put, such as Rails' retry_on, can replace a newer body with the old one\n");
+    }
+    if (a->has_order) {
+        cb_buf_append_str(
+            a->out, "note: ordered needs workers that retry with release; a framework that "
+                    "retries by a new put, as Symfony and Rails do, loses the order; Laravel's own "
+                    "driver keeps "
+                    "it until a job's last try, and the group then continues without that job\n");
     }
     cb_buf_fini(&a->overflow);
 }

@@ -11,9 +11,8 @@
 /* People copy the path from a policy. */
 #define JSON_PREFIX "json:"
 
-const char *ctl_filter_add_field(struct ctl_filter *f, const char *text)
+const char *ctl_filter_parse_field(struct ctl_filter_field *field, const char *text)
 {
-    CB_ASSERT(f->n_fields < CB_OPTION_LIST_MAX);
     text += strncmp(text, JSON_PREFIX, strlen(JSON_PREFIX)) == 0 ? strlen(JSON_PREFIX) : 0;
     const char *equals = strchr(text, '=');
     if (equals == NULL || equals == text || strchr("!<>~", equals[-1]) != NULL ||
@@ -26,7 +25,6 @@ const char *ctl_filter_add_field(struct ctl_filter *f, const char *text)
     cb_buf_append(&typed, "", 1);
     const char *why = ctl_policy_path_parse((const char *)typed.base, &path);
     if (why == NULL) {
-        struct ctl_filter_field *field = &f->fields[f->n_fields++];
         field->text = text;
         field->path_len = cb_buf_len(&path);
         memcpy(field->path, path.base, field->path_len);
@@ -34,6 +32,14 @@ const char *ctl_filter_add_field(struct ctl_filter *f, const char *text)
     }
     cb_buf_fini(&typed);
     cb_buf_fini(&path);
+    return why;
+}
+
+const char *ctl_filter_add_field(struct ctl_filter *f, const char *text)
+{
+    CB_ASSERT(f->n_fields < CB_OPTION_LIST_MAX);
+    const char *why = ctl_filter_parse_field(&f->fields[f->n_fields], text);
+    f->n_fields += why == NULL;
     return why;
 }
 
@@ -200,7 +206,7 @@ bool ctl_filter_matches(const struct ctl_filter *f,
     for (const char *const *text = f->grep; *text != NULL; text++) {
         if (!ctl_body_contains(body, *text) && !ctl_body_contains(error, *text) &&
             !decoded_contains(body, *text)) {
-            return false;
+            return f->or_field.text != NULL && has_field(&f->or_field, body, size);
         }
     }
     return true;

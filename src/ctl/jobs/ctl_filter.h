@@ -24,6 +24,7 @@ struct ctl_filter {
     const char *grep[CB_OPTION_LIST_MAX + 1]; /* up to the first NULL */
     struct ctl_filter_field fields[CB_OPTION_LIST_MAX];
     size_t n_fields;
+    struct ctl_filter_field or_field;  /* if set, a job with this field needs no match of `grep` */
     uint64_t min_age_ms, age_below_ms; /* since the first put; 0: any */
     bool has_age;                      /* one of these was given */
     uint64_t below_id; /* 0: any. It ends a listing from the oldest job while producers continue. */
@@ -45,7 +46,8 @@ struct ctl_selection {
 /* Returns the part of a selection that the leader evaluates. */
 struct wire_job_query ctl_selection_query(const struct ctl_selection *s);
 
-/* Adds the condition PATH=VALUE. Returns NULL, or the reason why the text is invalid. */
+/* These take PATH=VALUE. They return NULL, or change nothing and return why it is invalid. */
+const char *ctl_filter_parse_field(struct ctl_filter_field *field, const char *text);
 const char *ctl_filter_add_field(struct ctl_filter *f, const char *text);
 bool ctl_filter_needs_bodies(const struct ctl_filter *f);
 /* Takes the next part of a searched text that every matching job has literally, however its body

@@ -357,7 +357,8 @@ static void narrow(struct ctl_history_listing *l, struct cb_span group)
         require(&l->query, cb_span(field->value, cb_min(field->value_len, CB_GROUP_NAME_MAX / 2)));
     }
     for (const char *const *text = l->filter->grep; *text != NULL; text++) {
-        require(&l->query, cb_span_str(*text));
+        bool has_path = l->filter->or_field.text != NULL; /* an index of a path is in no body */
+        require(&l->query, cb_span_str(*text + (has_path ? strcspn(*text, "=") : 0)));
     }
 }
 

@@ -68,10 +68,12 @@ void ctl_record_print_time(struct cb_buf *out, uint64_t ms)
 struct cb_span ctl_record_error_line(struct cb_span text)
 {
     struct cb_span line = CB_SPAN_NULL;
-    while (line.len == 0 && text.len > 0) {
-        line = ctl_text_take_line(&text);
+    for (struct cb_span rest = text; line.len == 0 && rest.len > 0;) {
+        line = ctl_text_take_line(&rest);
     }
-    return line;
+    /* A line before a traceback is the sender's own summary, which the size limit has not cut. */
+    bool is_traceback = cb_span_eq(line, cb_span_str(CTL_TEXT_TRACEBACK));
+    return is_traceback ? ctl_text_python_reason(text, line) : line;
 }
 
 bool ctl_record_print_type(struct cb_buf *out, struct cb_span body)

@@ -21,7 +21,7 @@ const char *ctl_record_step_text(const struct wire_step *step);
 void ctl_record_print_time(struct cb_buf *out, uint64_t ms);
 /* Appends a framework's type of job and its arguments. Returns false for any other body. */
 bool ctl_record_print_type(struct cb_buf *out, struct cb_span body);
-/* Returns the first line of an error text that is not empty. */
+/* Returns the first line of an error text that is not empty, or a traceback's exception. */
 struct cb_span ctl_record_error_line(struct cb_span text);
 /* Appends that line, or "-", in at most `width` columns. */
 void ctl_record_print_error(struct cb_buf *out, struct cb_span text, size_t width);

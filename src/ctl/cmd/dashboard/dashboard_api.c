@@ -230,7 +230,11 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
     a->allows_partial = http_request_query(r, "partial") != NULL;
     a->tube = arg(r, "tube", "");
     a->filter = arg(r, "filter", "");
-    a->grep = optional_arg(r, "grep");
+    a->is_search = optional_arg(r, "search") != NULL;
+    if (a->is_search && optional_arg(r, "grep") != NULL) {
+        return CB_FAIL(error, "give either search or grep");
+    }
+    a->grep = optional_arg(r, a->is_search ? "search" : "grep");
     a->group = optional_arg(r, "group");
     a->schedule = optional_arg(r, "schedule");
     return ctl_text_read_state(arg(r, "state", "any"), &a->state, error) &&

@@ -28,6 +28,7 @@ struct dashboard_args {
     bool wants_history, allows_partial;
     const char *tube, *filter;
     const char *grep, *group, *schedule;
+    bool is_search; /* `grep` also matches as --where does */
     uint32_t state, condition, order, sort, seconds;
     uint64_t id, from, list, below_id, kicks, reserves, fingerprint;
     uint64_t kind; /* of failed jobs, as dashboard_get_failures gives it; 0: any */

@@ -41,17 +41,18 @@ static bool varies(struct cb_span word)
     return false;
 }
 
-/* A number after one of these words tells errors apart. */
-static bool precedes_status(struct cb_span word)
+static bool is_word(struct cb_span word, const char *text)
 {
-    static const char *const words[] = {"status", "code", "signal", "http"};
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        if (word.len == strlen(words[i]) &&
-            strncasecmp((const char *)word.ptr, words[i], word.len) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return word.len == strlen(text) && strncasecmp((const char *)word.ptr, text, word.len) == 0;
+}
+
+/* A status tells errors apart. "error" also precedes ids, so only HTTP's errors count there. */
+static bool is_status(struct cb_span before, struct cb_span word)
+{
+    return is_word(before, "status") || is_word(before, "code") || is_word(before, "signal") ||
+           is_word(before, "http") ||
+           (is_word(before, "error") && word.len == 3 &&
+            (word.ptr[0] == '4' || word.ptr[0] == '5'));
 }
 
 static bool is_in_word(struct cb_span line, size_t at)
@@ -70,9 +71,11 @@ static uint64_t hash_error(uint64_t hash, struct cb_span line)
         }
         struct cb_span word = cb_span(line.ptr + start, end - start);
         hash = hash_next(
-            hash, cb_span(word.ptr, varies(word) && !precedes_status(before) ? 0 : word.len));
+            hash, cb_span(word.ptr, varies(word) && !is_status(before, word) ? 0 : word.len));
         hash = end < line.len ? hash + line.ptr[end] : hash;
-        before = word.len > 0 ? word : before;
+        bool is_version = is_word(before, "http") && word.ptr == before.ptr + strlen("HTTP/") &&
+                          word.ptr[-1] == '/';
+        before = word.len > 0 && !is_version ? word : before;
     }
     return hash;
 }
@@ -113,14 +116,18 @@ static bool has_kind(const void *data, const struct wire_job_row *job)
 
 struct ctl_selection dashboard_selection(const struct dashboard_args *a)
 {
-    return (struct ctl_selection){.tube = a->tube,
-                                  .state = a->state,
-                                  .condition = a->condition,
-                                  .filter = {.grep = {a->grep},
-                                             .group = a->group,
-                                             .schedule = a->schedule,
-                                             .accepts = a->kind != 0 ? has_kind : NULL,
-                                             .data = a}};
+    struct ctl_selection s = {.tube = a->tube,
+                              .state = a->state,
+                              .condition = a->condition,
+                              .filter = {.grep = {a->grep},
+                                         .group = a->group,
+                                         .schedule = a->schedule,
+                                         .accepts = a->kind != 0 ? has_kind : NULL,
+                                         .data = a}};
+    if (a->is_search) {
+        (void)ctl_filter_parse_field(&s.filter.or_field, a->grep); /* most texts are no field */
+    }
+    return s;
 }
 
 /* ---- lists ---- */

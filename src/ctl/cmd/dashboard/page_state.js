@@ -13,7 +13,8 @@ export const view = {
   user: {},
 };
 
-export async function api(method, name, args) {
+export async function api(method, name, { grep, ...args } = {}) {
+  if (grep) args.search = grep; // addresses keep the older name
   const headers = { "X-Coolbeans-Page": "1" };
   const response = await fetch(`${name}?${new URLSearchParams(args)}`, { method, headers }).catch(() => {
     const advice = view.user.name ? "If that lasts, reload the page." : "Start it again and open its new address.";

@@ -54,7 +54,7 @@ void work_error_describe(struct cb_buf *out, const struct work_child *child)
     if (all.len == 0) {
         return;
     }
-    struct cb_span reason = find_reason(all);
+    struct cb_span reason = ctl_text_python_reason(all, find_reason(all));
     size_t summary_len = cb_min(reason.len, SUMMARY_MAX);
     cb_buf_append_str(out, ": ");
     cb_buf_append(out, reason.ptr, summary_len);

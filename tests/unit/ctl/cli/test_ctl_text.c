@@ -93,6 +93,25 @@ static void times(void **state)
     cb_buf_fini(&error);
 }
 
+#define TRACE CTL_TEXT_TRACEBACK "\r\n  File \"a.py\", line 1\n    f()\n"
+
+static void a_traceback_has_its_last_exception(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"log\n" TRACE "Gone: 7\nmore of it", "Gone: 7"},
+        {TRACE "KeyError\n\nDuring handling of the above exception:\n\n" TRACE "Gone\n", "Gone"},
+        {TRACE "KeyError\n\nDuring handling of the above exception:\n\n" TRACE, "KeyError"},
+        {TRACE, "none"},
+        {"Error\n  at f\nNode.js", "none"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct cb_span reason =
+            ctl_text_python_reason(cb_span_str(cases[i][0]), cb_span_str("none"));
+        assert_true(cb_span_eq(reason, cb_span_str(cases[i][1])));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -101,6 +120,7 @@ int main(void)
         cmocka_unit_test(json_bodies_keep_their_backslashes),
         cmocka_unit_test(binary_bodies_are_base64),
         cmocka_unit_test(times),
+        cmocka_unit_test(a_traceback_has_its_last_exception),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,7 +39,7 @@ static void each_fault_gets_one_warning(void **state)
     static const char *const cases[][2] = {
         {"t max-attempts=5 backoff=10s..1h expire=1d dead-letter=f count-releases=no rate=5/m "
          "unique=json:a[0] on-duplicate=update resend-window=1m",
-         ""},
+         "note;"},
         {"t expire=1m backoff=1m..1h", "t: expire;"},
         {"t expire=61s backoff=1m..1h", ""},
         {"* expire=10s\nt backoff=1m\ntu* max-jobs=1", "t: expire;"},
@@ -50,7 +50,7 @@ static void each_fault_gets_one_warning(void **state)
         {"t max-attempts=4 backoff=1m expire=3m dead-letter=f", ""},
         {"t max-attempts=4294967295 backoff=1s..3660d expire=3660d", "t: expire;"},
         {"t on-duplicate=update", "t: on-duplicate;"},
-        {"* unique=body\nt on-duplicate=update", ""},
+        {"* unique=body\nt on-duplicate=update", "note;"},
         {"t dead-letter=f", "t: dead-letter;"},
         {"t* dead-letter=f\ntu max-attempts=1", ""},
         {"t* dead-letter=f\ntu max-attempts=1 dead-letter=g\nu expire=1h", "t*: dead-letter;"},
