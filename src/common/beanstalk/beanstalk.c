@@ -35,9 +35,8 @@ static bool fail(struct beanstalk *p, const char *cause)
 {
     if (p->error != NULL && p->fd >= 0) {
         cb_buf_printf(p->error,
-                      "no valid reply from %s: %s. The command may still take effect; check the "
-                      "cluster with 'coolbeans status'",
-                      p->address, cause);
+                      "no valid reply from %s: %s%s; check the cluster with 'coolbeans status'",
+                      p->address, cause, p->is_query ? "" : ". The command may still take effect");
     }
     return beanstalk_close(p);
 }
@@ -144,7 +143,20 @@ bool beanstalk_ask(struct beanstalk *p, const char *fmt, ...)
     (void)vsnprintf(line, CB_LINE_MAX, fmt, ap); /* one that is cut is answered BAD_FORMAT */
     va_end(ap);
     memcpy(line + strlen(line), "\r\n", 3);
-    return beanstalk_send(p, cb_span_str(line)) && beanstalk_read(p);
+    static const char *const queries[] = {"stats",
+                                          "peek",
+                                          "list-",
+                                          "use",
+                                          "watch",
+                                          "ignore",
+                                          "coolbeans-namespace",
+                                          "coolbeans-cluster"};
+    for (size_t i = 0; i < sizeof(queries) / sizeof(queries[0]); i++) {
+        p->is_query |= strncmp(line, queries[i], strlen(queries[i])) == 0;
+    }
+    bool ok = beanstalk_send(p, cb_span_str(line)) && beanstalk_read(p);
+    p->is_query = false;
+    return ok;
 }
 
 bool beanstalk_said(const struct beanstalk *p, const char *word)

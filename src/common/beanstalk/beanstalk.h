@@ -17,6 +17,7 @@ struct beanstalk {
     /* The last reply, borrowed from `in` until the next one. */
     struct cb_span reply, body;
     char line[CB_LINE_MAX]; /* without CR LF */
+    bool is_query;          /* the command in flight changes no job */
 };
 
 /* The timeout also applies to each later read and write. Returns NULL, or why it failed. */

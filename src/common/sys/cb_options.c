@@ -9,6 +9,7 @@
 #include "common/base/cb_duration.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_typo.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_log.h"
 
@@ -290,6 +291,24 @@ static void put_missing_argument(const struct cb_option *o, struct cb_buf *error
     cb_buf_printf(error, " %s", o->arg != NULL ? o->arg : "VALUE");
 }
 
+/* Returns the documented option that `word` is a typo of, or NULL. */
+static const char *suggest(const struct cb_options *spec, const char *word)
+{
+    char name[32];
+    word += strspn(word, "-");
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(word, "="), word);
+    const char *meant = NULL;
+    size_t limit = strlen(name) > 3 ? 3 : 2;
+    for (const struct cb_option *o = spec->options; o < spec->options + spec->count; o++) {
+        if (o->long_name != NULL && o->help != NULL &&
+            cb_typo_distance(name, o->long_name) < limit) {
+            meant = o->long_name;
+            limit = cb_typo_distance(name, meant);
+        }
+    }
+    return meant;
+}
+
 static void put_unknown(const struct parser *p, const char *word, struct cb_buf *error)
 {
     const struct cb_option *o = find(p, optopt);
@@ -298,6 +317,9 @@ static void put_unknown(const struct parser *p, const char *word, struct cb_buf 
         cb_buf_append_str(error, " takes no argument; leave out what follows the '='");
     } else if (optopt != 0) {
         cb_buf_printf(error, "unknown option -%c; see %s --help", optopt, p->spec->program);
+    } else if (suggest(p->spec, word) != NULL) {
+        cb_buf_printf(error, "unknown or ambiguous option %s; did you mean --%s?", word,
+                      suggest(p->spec, word));
     } else {
         cb_buf_printf(error, "unknown or ambiguous option %s; see %s --help", word,
                       p->spec->program);

@@ -108,6 +108,29 @@ void cli_spec_init(struct cli_spec *spec, const char *tool, const struct cli_com
     add(spec, help_option);
 }
 
+int cli_match_shared(char **words)
+{
+    static const struct cli_command with_all = {.name = "",
+                                                .effect = CLI_READS,
+                                                .scope = CLI_SCOPED,
+                                                .needs = CLI_NODES,
+                                                .timeout = "",
+                                                .has_json = true,
+                                                .has_yes = true};
+    struct cli_spec spec;
+    cli_spec_init(&spec, NULL, &with_all);
+    const char *word = words[0];
+    for (const struct cb_option *o = spec.rows;
+         word != NULL && word[0] == '-' && word[1] != '\0' && o->kind != CB_OPTION_HELP; o++) {
+        size_t len = word[1] == '-' ? strcspn(word, "=") : 2;
+        if (word[1] == o->short_name ||
+            cb_span_eq(cb_span(word + 2, len - 2), cb_span_str(o->long_name))) {
+            return 1 + (o->kind != CB_OPTION_FLAG && word[len] == '\0' && words[1] != NULL);
+        }
+    }
+    return 0;
+}
+
 void cli_print_help(const char *tool, const struct cli_command *c)
 {
     struct cli_spec spec;

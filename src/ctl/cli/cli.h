@@ -110,6 +110,8 @@ void cli_spec_init(struct cli_spec *spec, const char *tool, const struct cli_com
 /* Parses argv[1] onwards, runs the command and prints its output. Returns the exit status. */
 int cli_run(const char *tool, const struct cli_command *c, int argc, char **argv);
 void cli_print_help(const char *tool, const struct cli_command *c);
+/* Returns the number of leading words that spell a shared option with its argument, or 0. */
+int cli_match_shared(char **words);
 
 /* Returns zeroed memory that is freed when the command ends, after `fini` if that is not NULL. */
 void *cli_own(struct cli *cli, size_t size, void (*fini)(void *data));

@@ -132,6 +132,11 @@ static void print_unknown(const struct cli_entry *table, char **words)
     cb_buf_fini(&shown);
     if (meant != NULL) {
         fprintf(stderr, "did you mean '%s'?\n", meant);
+    } else if (is_group(table, words[0])) {
+        fputs("did you mean one of these?\n", stderr);
+        cli_list(table, words[0], stderr);
+    } else if (words[0][0] == '-') {
+        fputs("put this option after the command, or see 'coolbeans --help'\n", stderr);
     } else {
         fputs("see 'coolbeans --help'\n", stderr);
     }
@@ -170,7 +175,15 @@ enum cli_exit cli_help(const struct cli_entry *table, char **words)
 int cli_dispatch(const struct cli_entry *table, int argc, char **argv)
 {
     int n_words = 0;
-    const struct cli_command *c = find(table, argv + 1, &n_words);
-    return c != NULL ? cli_run(CLI_TOOL, c, argc - n_words, argv + n_words)
-                     : (int)list_or_suggest(table, argv + 1, false);
+    char **words = argv + 1;
+    while (cli_match_shared(words) > 0) {
+        words += cli_match_shared(words);
+    }
+    const struct cli_command *c = find(table, words, &n_words);
+    if (c == NULL) {
+        return (int)list_or_suggest(table, words, false);
+    }
+    /* Leading options take the place of the command's name. */
+    memmove(argv + 1 + n_words, argv + 1, (size_t)(words - argv - 1) * sizeof(*argv));
+    return cli_run(CLI_TOOL, c, argc - n_words, argv + n_words);
 }

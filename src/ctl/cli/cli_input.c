@@ -2,6 +2,8 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <termios.h>
+#include <unistd.h>
 
 const char *cli_input_name(const char *path)
 {
@@ -24,4 +26,23 @@ bool cli_input_read(const char *path, size_t max, struct cb_buf *out, struct cb_
         cb_buf_printf(error, "cannot read %s: %s", cli_input_name(path), strerror(failure));
     }
     return failure == 0;
+}
+
+/* Leaving the canonical mode makes an unfinished line readable. The mode is restored at once, so
+ * Ctrl-C needs no handler. */
+bool cli_input_wants_quit(void)
+{
+    struct termios saved;
+    if (!isatty(STDOUT_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp() ||
+        tcgetattr(STDIN_FILENO, &saved) != 0) {
+        return false;
+    }
+    struct termios raw = saved;
+    raw.c_lflag &= ~(tcflag_t)ICANON;
+    raw.c_cc[VMIN] = raw.c_cc[VTIME] = 0;
+    char keys[64];
+    ssize_t n =
+        tcsetattr(STDIN_FILENO, TCSANOW, &raw) == 0 ? read(STDIN_FILENO, keys, sizeof(keys)) : 0;
+    (void)tcsetattr(STDIN_FILENO, TCSANOW, &saved);
+    return n > 0 && memchr(keys, 'q', (size_t)n) != NULL;
 }

@@ -24,6 +24,7 @@ def the_overview_fits_a_screen_and_names_every_command(options):
     overview, listed = run(options, "--help").stdout, run(options, "help", "--all").stdout
     lines = overview.splitlines()
     check(len(lines) < 24 and max(map(len, lines)) <= 80, overview)
+    equal(run(options, "version").stdout, run(options, "--version").stdout, "the version")
     equal(run(options, "help").stdout, overview, "the output of help")
     commands = json.loads(run(options, "help", "--json").stdout)["commands"]
     for command in commands:
@@ -37,7 +38,9 @@ def the_overview_fits_a_screen_and_names_every_command(options):
 
 def typos_get_a_suggestion(options):
     for typed, hint in [("stauts", "'status'"), ("member ad", "'member add'"), ("clustr new", "'cluster new'"),
-                        ("help bakup", "'backup'"), ("x" * 200, "--help"), ("\x1b[2J", r"\x1b")]:
+                        ("help bakup", "'backup'"), ("x" * 200, "--help"), ("\x1b[2J", r"\x1b"),
+                        ("policy remove", "policy unset"), ("jobs --faild", "--failed"), ("put --dely=1", "--delay"),
+                        ("--json stauts", "'status'"), ("--proxy", "usage"), ("-", "--help"), ("--", "--help")]:
         done = run(options, *typed.split())
         check(done.returncode == 2 and hint in done.stderr, f"{typed!r}: {done}")
 

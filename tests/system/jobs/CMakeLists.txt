@@ -2,6 +2,7 @@ cb_split_test(races e2e an_older_leader_deletes_no_job_that_a_put_can_update REL
 cb_split_test(routes e2e "older_releases_have_the_same_effect;older_clusters_get_the_fallbacks;an_outage_selects_no_fallback"
   RELEASES 4865a57 2a020ae0 42e8bb6f b500893e)
 cb_system_test(commands short)
+cb_system_test(everyday e2e)
 cb_split_test(failures e2e old_leader RELEASES 2f245bae)
 cb_split_test(groups e2e "an_old_tool_lists_a_blocked_tube;an_old_leader_ignores_no_selection" RELEASES 2f245bae)
 cb_split_test(selections e2e "by_age_and_by_id;by_age_under_older_leaders" RELEASES 42e8bb6f b500893e)

@@ -1,6 +1,5 @@
 /* The commands that look once: tubes, jobs, show. */
 #include <inttypes.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "common/base/cb_math.h"
@@ -168,45 +167,30 @@ const struct cli_command cmd_tubes = {
 #define JOBS_ALIGN "><>>>>><"
 #define FAILURES_HEAD "ID\tTUBE\tATTEMPTS\tFAILURE\tAGO\tNEXT\tORIGIN\tERROR\tJOB\n"
 #define FAILURES_ALIGN "><><>><"
-#define FAILURES_ALIGNED 1000 /* limits the rows that are collected to find the columns' widths */
+#define ROWS_ALIGNED 1000 /* limits the rows that are collected to find the columns' widths */
 
 struct listing {
     struct cli *cli;
     struct cli_table table;
-    size_t body_width, body_bytes;
+    size_t terminal_width, body_bytes;
     uint64_t n;
     bool shows_failures;
 };
-
-/* What a terminal has left of a line; elsewhere lines have no limit. */
-static size_t body_width(void)
-{
-    const size_t taken = strlen(JOBS_HEAD "...") + strlen(JOBS_ALIGN), least = 12;
-    struct winsize size;
-    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) {
-        return SIZE_MAX;
-    }
-    return size.ws_col > taken + least ? size.ws_col - taken : least;
-}
 
 /* Only a terminal gets the type, because scripts may read the last column as the body. */
 static void append_body(struct listing *l, const struct wire_job_row *job)
 {
     const struct ctl_body_type type = ctl_body_type(job->body);
-    size_t width = l->body_width;
-    if (width != SIZE_MAX && type.name[0] != '\0') {
+    if (l->terminal_width > 0 && type.name[0] != '\0') {
         const struct ctl_payload_text arguments = ctl_payload_arguments(job->body);
         cb_buf_printf(&l->table.rows, "%s ", type.name);
-        width = cb_excess(width, strlen(type.name) + 1);
         if (arguments.len > 0) {
-            bool is_complete =
-                ctl_text_escape_prose(&l->table.rows, ctl_payload_span(&arguments), width);
-            cb_buf_append_str(&l->table.rows, is_complete ? "" : "...");
+            ctl_text_escape_prose(&l->table.rows, ctl_payload_span(&arguments), SIZE_MAX);
             return;
         }
     }
     ctl_text_preview(&l->table.rows, cb_span(job->body.ptr, cb_min(job->body.len, l->body_bytes)),
-                     job->size, width);
+                     job->size, SIZE_MAX);
 }
 
 static void append_failure(struct listing *l, const struct wire_job_row *job)
@@ -227,9 +211,6 @@ static void append_failure(struct listing *l, const struct wire_job_row *job)
         append_body(l, job);
     }
     cb_buf_append_str(row, "\n");
-    if ((l->n + 1) % FAILURES_ALIGNED == 0) {
-        cli_table_flush(&l->table, &l->cli->out);
-    }
 }
 
 static void print_job(void *data, const struct wire_job_row *job)
@@ -249,9 +230,10 @@ static void print_job(void *data, const struct wire_job_row *job)
                       job->left_ms > 0 ? left.text : "-", job->reserves, job->size);
         append_body(l, job);
         cb_buf_append_str(&l->table.rows, "\n");
-        cli_table_flush(&l->table, out);
     }
-    l->n++;
+    if (++l->n % ROWS_ALIGNED == 0 || !(l->shows_failures || l->terminal_width > 0)) {
+        cli_table_render(&l->table, l->terminal_width, out);
+    }
     if (cb_buf_len(out) >= BUFSIZ) {
         cli_flush(l->cli);
     }
@@ -300,13 +282,13 @@ static bool print_jobs(struct cli *cli,
 {
     const struct list_options *o = cli->options;
     struct listing l = {.cli = cli,
-                        .body_width = body_width(),
+                        .terminal_width = cli_table_terminal_width(stdout),
                         .body_bytes = o->body_bytes,
                         .shows_failures = query->condition != CB_CONDITION_NONE};
     l.table.align = l.shows_failures ? FAILURES_ALIGN : JOBS_ALIGN;
     if (l.shows_failures) {
         query->body_bytes = (uint32_t)cb_max(o->body_bytes, CTL_BODY_FAILURE_BYTES);
-    } else if (o->body_bytes > 0 && (cli->json || l.body_width != SIZE_MAX)) {
+    } else if (o->body_bytes > 0 && (cli->json || l.terminal_width > 0)) {
         query->body_bytes = (uint32_t)cb_max(o->body_bytes, ctl_failure_body_bytes(tube));
     }
     if (cli->json) {
@@ -556,13 +538,13 @@ static enum cli_exit run_show(struct cli *cli)
             ctl_json_set(object, "group_status", ctl_group_json(&job.group));
         }
         if (reaches_nodes) {
-            finished_add_timeline(cli, q, id, object);
+            finished_add_timeline(cli, q, &job.row, object);
         }
         cli_print_json(cli, object);
     } else {
         print_fields(&cli->out, &job);
         if (reaches_nodes) {
-            finished_add_timeline(cli, q, id, NULL);
+            finished_add_timeline(cli, q, &job.row, NULL);
         }
         ctl_text_escape_lines(&cli->out, job.row.body);
         cb_buf_append_str(&cli->out, "\n");

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "common/base/cb_mem.h"
+#include "ctl/cli/cli_input.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_rpc.h"
@@ -20,6 +21,7 @@ struct live_options {
 
 #define CLEAR_SCREEN "\033[H\033[J"
 #define LINES_AROUND_TABLE 4
+#define KEY_POLL_MS 100
 
 struct movement {
     const struct wire_tube_row *tube;
@@ -106,6 +108,15 @@ print_top_json(struct cli *cli, const struct ctl_tubes *now, const struct moveme
     cli_print_json(cli, json_pack("{s:o}", "tubes", tubes));
 }
 
+static bool sleep_unless_quit(uint64_t ms)
+{
+    for (uint64_t step; ms > 0 && !cli_input_wants_quit(); ms -= step) {
+        step = ms < KEY_POLL_MS ? ms : KEY_POLL_MS;
+        ctl_rpc_sleep(step);
+    }
+    return ms == 0;
+}
+
 static enum cli_exit run_top(struct cli *cli)
 {
     const struct live_options *o = cli->options;
@@ -115,7 +126,10 @@ static enum cli_exit run_top(struct cli *cli)
     uint64_t before_ns = uv_hrtime();
     for (uint64_t shown = 0; ok && (o->limit == 0 || shown < o->limit); shown++) {
         struct ctl_tubes now = {0};
-        ctl_rpc_sleep(o->interval_ns / CB_NS_PER_MS);
+        if (!sleep_unless_quit(o->interval_ns / CB_NS_PER_MS)) {
+            cb_buf_append_str(&cli->out, "\n"); /* after the echo of q */
+            break;
+        }
         ok = ctl_queue_tubes(q, NULL, &now);
         uint64_t now_ns = uv_hrtime();
         if (ok) {
@@ -145,7 +159,7 @@ const struct cli_command cmd_top = {
     .operands = "[TEXT]",
     .most = 1,
     .summary = "watch the busiest tubes",
-    .description = "Shows the busiest tubes, or those with TEXT in their name, until Ctrl-C.",
+    .description = "Shows the busiest tubes, or those with TEXT in their name, until q or Ctrl-C.",
     .examples = "coolbeans top --interval 5s",
     .effect = CLI_READS,
     .scope = CLI_SCOPED,

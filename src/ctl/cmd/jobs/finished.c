@@ -169,11 +169,15 @@ bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_ra
     return true;
 }
 
-void finished_add_timeline(struct cli *cli, struct ctl_queue *q, uint64_t id, json_t *object)
+void finished_add_timeline(struct cli *cli,
+                           struct ctl_queue *q,
+                           const struct wire_job_row *job,
+                           json_t *object)
 {
-    const struct wire_record *r = ctl_history_find(ctl_queue_history(q), id, false);
+    const struct wire_record *r = ctl_history_find(ctl_queue_history(q), job->id, false);
     const struct ctl_coverage *coverage = ctl_history_coverage(ctl_queue_history(q));
-    if (r == NULL && coverage->exists && cb_buf_len(&coverage->problems) > 0) {
+    bool has_run = job->reserves > 0 || job->origin.len > 0 || job->kicks > 0;
+    if (r == NULL && has_run && coverage->exists && cb_buf_len(&coverage->problems) > 0) {
         fprintf(stderr, "Note: the job's steps and error texts may be missing (%.*s).\n",
                 CTL_TEXT(cb_buf_span(&coverage->problems)));
     }

@@ -17,6 +17,9 @@ CB_MUST_USE bool finished_list(struct cli *cli,
 CB_MUST_USE bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_raw);
 /* Adds the timeline of a job that exists to `object`, or to the output if that is NULL. A job
  * without a record adds nothing. */
-void finished_add_timeline(struct cli *cli, struct ctl_queue *q, uint64_t id, json_t *object);
+void finished_add_timeline(struct cli *cli,
+                           struct ctl_queue *q,
+                           const struct wire_job_row *job,
+                           json_t *object);
 
 #endif
