@@ -9,6 +9,7 @@ import difflib
 import json
 import re
 import subprocess
+import textwrap
 
 from cbtest import ROOT, testing
 from cbtest.beanstalk import parse_address
@@ -58,28 +59,15 @@ def daemon_keys(text):
     return rows
 
 
-def option_list(name, text, first_use):
-    """Lists a command's options. One that an earlier command has with the same help refers to that command."""
-    own, repeated = [], {}
-    for short, flag, value, help_text in options_in(text):
-        earlier = first_use.setdefault((flag, markdown(help_text)), name)
-        if SHARED.match(help_text) or flag == "namespace":
-            continue
-        if earlier == name:
-            own.append(f"- `{short + ', ' if short else ''}--{flag}{' ' + value if value else ''}`: "
-                       f"{markdown(help_text)}\n")
-        else:
-            repeated.setdefault(earlier, []).append(f"`--{flag}`")
-    return "".join(own + [f"- {', '.join(flags)}: as for [{earlier}](#coolbeans-{earlier.replace(' ', '-')})\n"
-                          for earlier, flags in repeated.items()])
+def option_list(text):
+    return "".join(f"- `{short + ', ' if short else ''}--{flag}{' ' + value if value else ''}`: {markdown(help_text)}\n"
+                   for short, flag, value, help_text in options_in(text) if not SHARED.match(help_text))
 
 
-def command(name, text, first_use):
-    usage, _, text = text.partition("\nExamples:")[0].partition("\n")
-    arguments = usage.partition("[OPTION...]")[2]
-    if "namespace" in (flag for _, flag, _, _ in options_in(text)):
-        arguments = "[--namespace NAME]" + arguments
-    parts = [f"### coolbeans {name}\n"] + [f"Arguments: `{arguments.strip()}`\n"] * bool(arguments)
+def command(name, text):
+    text, _, examples = text.partition("\nExamples:\n")
+    usage, _, text = text.partition("\n")
+    parts = [f"### coolbeans {name}\n", f"```text\n{usage}\n```\n"]
     for paragraph in filter(str.strip, OPTION.sub("", text).split("\n\n")):
         if POLICY_KEY.search(paragraph):
             parts.append("The page on policies lists [the keys](policies.md#keys).\n")
@@ -89,16 +77,16 @@ def command(name, text, first_use):
             parts.append(f"```text\n{paragraph.strip(chr(10))}\n```\n")
         else:
             parts.append(markdown(paragraph).removesuffix(USUAL_STATUS) + "\n")
-    return "\n".join(filter(None, [*parts, option_list(name, text, first_use)])) + "\n"
+    return "\n".join(filter(None, [*parts, option_list(text), f"```text\n{textwrap.dedent(examples)}```\n"])) + "\n"
 
 
 def commands(options):
-    listed, text, first_use = [], "", {}
+    listed, text = [], ""
     for title, rows in re.findall(r"^(\w.*):\n((?:  .*\n)+)", output(options, "coolbeans", "help", "--all"), re.M):
         names = re.findall(r"^  (\S+(?: \S+)?)  ", rows, re.M)
         text += f"## {title}\n\n"
         for name in names:
-            text += command(name, output(options, "coolbeans", "help", *name.split()), first_use)
+            text += command(name, output(options, "coolbeans", "help", *name.split()))
         listed += names
     described = json.loads(output(options, "coolbeans", "help", "--json"))["commands"]
     equal(listed, [entry["name"] for entry in described], "the commands")
