@@ -71,6 +71,8 @@ CONDITIONS = {
     "if-no-netns-or-helm": lambda: not has_netns() or not has_kubernetes_tool("helm"),
     "if-no-netns-or-apiserver": lambda: not has_netns() or not has_kubernetes_tool("kube-apiserver"),
     "if-no-netns-or-kubelet": lambda: not has_netns() or not any(map(has_kubernetes_tool, ("kubelet", "micromamba"))),
+    "if-no-greenstalk": lambda: not os.environ.get("CBTEST_GREENSTALK"),
+    "if-no-go-example": lambda: not os.environ.get("CBTEST_GO_EXAMPLE"),
     "if-not-root": lambda: os.geteuid() != 0,
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The commands of the guides for applications, and of the reference behind them, work as written."""
-# runs: docs/applications/workers.md#put-a-job-and-run-it:1,2 #run-a-command-for-each-job
+# runs: docs/applications/workers.md#put-a-job-and-run-it:1,2 #python #go #run-a-command-for-each-job
 # runs: docs/applications/retries.md
 # runs: docs/applications/failover.md
 # runs: docs/applications/duplicates.md
@@ -10,7 +10,9 @@
 # runs: docs/applications/jobs.md
 # runs: docs/applications/history.md
 # runs: docs/applications/testing.md
-# runs: docs/applications/laravel.md
+# runs: docs/applications/laravel.md#install:2 #groups:1,2 #retries:1,2 #dispatch-many-jobs #schedules
+# runs: docs/applications/laravel.md#without-the-package
+# runs: docs/applications/rails.md
 # runs: docs/applications/symfony.md
 # runs: docs/reference/cli.md
 # runs: docs/reference/jobs.md
@@ -73,7 +75,7 @@ class Reader:
 
 def check_excerpt(place, number, example, indent=0):
     code = textwrap.indent(manual.block(f"docs/applications/{place}", number).text, " " * indent)
-    check(code in (EXAMPLES / example).read_text(), f"the code of {place} differs from {example}")
+    check(code in (EXAMPLES / example).read_text().expandtabs(4), f"the code of {place} differs from {example}")
 
 
 @contextlib.contextmanager
@@ -89,6 +91,8 @@ def workers_and_testing(options):
     with reader(options) as r:
         r.follow("workers.md#put-a-job-and-run-it")
         check_excerpt("workers.md#put-a-job-and-run-it", 2, "jobs.php")
+        check_excerpt("workers.md#python", 1, "jobs.py")
+        check_excerpt("workers.md#go", 1, "jobs.go", indent=4)
         until("the worker deletes the job", 60, lambda: r.client.stats()["cmd-delete"] == 1)
         r.cluster.kill("foreground")
         ca = r.cluster.dir / "prod"  # the reader also operates another cluster
@@ -137,6 +141,9 @@ def retries(options):
         equal(r.fail(r.put("other", b"x"), 10)["tube"], "failed", "the tube of a poison job")
         r.follow("operations/namespaces.md#work-inside-a-namespace")
         equal(r.fail(r.put("shop/emails", b"x"), 5)["tube"], "shop/failed", "the tube of a namespace's poison job")
+        r.follow("rails.md#retries")
+        equal(r.fail(r.put("backburner.worker.queue.a", b"x"), 5)["tube"], "failed", "the tube of Rails' poison job")
+        r.follow("rails.md#unique-jobs-groups-and-schedules")
 
 
 def duplicates_and_limits(options):
@@ -188,7 +195,7 @@ def jobs_and_schedules(options):
 def laravel(options):
     with reader(options) as r:
         app = Application(r.cluster, r.client)
-        config = manual.block("docs/applications/laravel.md#install").text
+        config = manual.block("docs/applications/laravel.md#install", 2).text
         documented = json.loads(app.php(f"echo json_encode([{config}]['coolbeans'])"))
         app.connection = {**documented, "port": app.connection["port"]}
         job_class = manual.block("docs/applications/laravel.md#groups").text

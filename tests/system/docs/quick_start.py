@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The quick start works as written, against `coolbeans dev`, which scripts/run starts."""
 # runs: docs/start/quick-start.md
+# runs: README.md#coolbeans
 
 import re
 
@@ -34,6 +35,9 @@ def first_steps(options):
         stop_worker("cmd-release", 3)
         follow("let-a-job-fail", 2)
         follow("open-the-dashboard")
+        c.kill("foreground")
+        until("three healthy members", 60, lambda: c.tool("status", "--survives", 1, code=None).returncode == 0)
+        manual.follow("README.md#coolbeans", lambda script: shell.run(c, script))
         c.tool("dev", "stop")
 
 

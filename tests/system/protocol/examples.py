@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""The producers and workers in docs/examples and in the README work as described."""
-# runs: README.md#use-it
+"""The producers and workers in docs/examples work as described."""
 
 import pathlib
 
-from cbtest import manual, testing
+from cbtest import testing
 from cbtest.cluster import Cluster
 from cbtest.testing import ROOT, check, equal, until
 
@@ -36,12 +35,5 @@ def each_language(options):
             client.delete(failing)
 
 
-def the_readme(options):
-    code = manual.block("README.md#use-it").text
-    with Cluster(options, "readme", nodes=1) as c:
-        equal(c.spawn("ruby", "ruby", "-e", code.replace("127.0.0.1:11300", c.listen)).wait(60), 0, "exit status")
-        equal(c.log("ruby"), '{"to": 7}\n', "its output")
-
-
 if __name__ == "__main__":
-    testing.main([each_language, the_readme, manual.check_all_run])
+    testing.main([each_language])
