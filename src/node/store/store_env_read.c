@@ -28,20 +28,23 @@ store_env_meta(struct store_env *e, struct store_meta *out, struct store_error *
     return result;
 }
 
-static enum store_result
-give_all(struct store_env_walk *w, store_record_fn fn, void *data, struct store_error *err)
+static enum store_result give_all(struct store_env *e,
+                                  struct store_env_walk *w,
+                                  store_record_fn fn,
+                                  void *data,
+                                  struct store_error *err)
 {
-    for (;;) {
-        struct cb_span key;
-        struct cb_span value;
-        enum store_result result = store_env_walk_next(w, &key, &value, err);
-        if (result != STORE_OK) {
-            return result == STORE_NOT_FOUND ? STORE_OK : result;
-        }
-        if (!fn(data, key, value)) {
-            return store_fail(err, STORE_STOPPED, "reading was stopped");
-        }
+    struct cb_span key = CB_SPAN_NULL;
+    struct cb_span value;
+    enum store_result result = store_env_walk_next(w, &key, &value, err);
+    const void *in_map = key.ptr;
+    store_readahead_by_kernel(&e->readahead, in_map, true);
+    while (result == STORE_OK) {
+        result = fn(data, key, value) ? store_env_walk_next(w, &key, &value, err)
+                                      : store_fail(err, STORE_STOPPED, "reading was stopped");
     }
+    store_readahead_by_kernel(&e->readahead, in_map, false);
+    return result == STORE_NOT_FOUND ? STORE_OK : result;
 }
 
 enum store_result store_env_scan(struct store_env *e,
@@ -58,7 +61,7 @@ enum store_result store_env_scan(struct store_env *e,
     }
     result = store_env_walk_enter(w, err);
     if (result == STORE_OK) {
-        result = give_all(w, fn, data, err);
+        result = give_all(e, w, fn, data, err);
         store_env_walk_leave(w);
     }
     store_env_walk_close(w);

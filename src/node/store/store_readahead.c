@@ -1,6 +1,8 @@
 #include "node/store/store_readahead.h"
 
 #include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 
 #include "common/base/cb_limits.h"
@@ -61,7 +63,28 @@ static void visit(struct store_readahead *r, uint64_t block, bool is_walk)
 void store_readahead_note(struct store_readahead *r, struct cb_span value, bool is_walk)
 {
     uint64_t len = cb_min(value.len, CB_STORE_VALUE_MAX); /* it is not verified yet */
-    for (uint64_t at = 0; at < len; at += BLOCK_BYTES) {
+    for (uint64_t at = 0; at < len && !r->is_by_kernel; at += BLOCK_BYTES) {
         visit(r, ((uintptr_t)value.ptr + at) / BLOCK_BYTES, is_walk);
     }
+}
+
+/* LMDB does not tell the address of its map. */
+void store_readahead_by_kernel(struct store_readahead *r, const void *inside, bool is_on)
+{
+    FILE *maps = fopen("/proc/self/maps", "re");
+    if (maps == NULL) {
+        return;
+    }
+    char *line = NULL;
+    for (size_t cap = 0; getline(&line, &cap, maps) > 0;) {
+        char *dash;
+        uintptr_t start = strtoull(line, &dash, 16);
+        uintptr_t end = strtoull(dash + 1, NULL, 16);
+        if (start <= (uintptr_t)inside && (uintptr_t)inside < end &&
+            madvise((void *)start, end - start, is_on ? MADV_NORMAL : MADV_RANDOM) == 0) {
+            r->is_by_kernel = is_on;
+        }
+    }
+    free(line);
+    (void)fclose(maps);
 }
