@@ -146,7 +146,7 @@ def observe(c, job, operation):
             "killed" if was_killed else "caught up", c.status(c.leader())["term"] - term)
 
 
-def operations(c, jobs):
+def operations(c, jobs, kicks):
     """Prepares each operation, and yields its name and a function that runs it."""
     def wait_for(state, count):
         until(f"{count} {state} jobs", HOUR_S, every=0.2,
@@ -156,9 +156,10 @@ def operations(c, jobs):
         client.use("flood")
         tool(c, "policy", "set", "flood", "expire=24h")  # so that the kick restarts their time
         began = time.monotonic()
-        equal(fill(c, jobs, delay=lambda i: HOUR_S + i * 7919 % HOUR_S), jobs, "the accepted jobs")
+        equal(fill(c, jobs, delay=lambda i: kicks * (HOUR_S + i * 7919 % HOUR_S)), jobs, "the accepted jobs")
         fill_s = time.monotonic() - began
-        yield "kick", lambda: client.kick(jobs)
+        if kicks:
+            yield "kick", lambda: client.kick(jobs)
         worker.watch_only(["flood"])
         check(all(body for _, body in worker.pipelined([b"reserve-with-timeout 0"] * jobs)), "a job is missing")
         yield "close", lambda: (worker.close(), wait_for("ready", jobs))
@@ -179,7 +180,7 @@ def bulk(options, builds):
         with limited(options, builds[label], mib) as c, c.client() as client:
             client.use("delayed")
             job = client.put(b"x", ttr=HOUR_S)
-            for name, operation in operations(c, jobs):
+            for name, operation in operations(c, jobs, not options.no_kick):
                 rounds.row(mib, f"{jobs:,}", label, name, *observe(c, job, operation))
 
 
@@ -243,6 +244,7 @@ def main():
     p = rounds.parser(__doc__)
     p.add_argument("--other", type=pathlib.Path, help="the programs of 0.6.0 (default: build them from git)")
     p.add_argument("--alone", action="store_true", help="leave out 0.6.0")
+    p.add_argument("--no-kick", action="store_true", help="0.6.0 does not survive the kick of the larger size")
     p.add_argument("--size", action="append", type=lambda text: tuple(map(int, text.split(":"))))
     p.set_defaults(rounds=3, seconds=2)
     options = rounds.parse(p)

@@ -86,7 +86,7 @@ uint32_t jsm_read_item_steps(const struct jsm *m, const struct jsm_item *item);
 struct jsm_work {
     uint64_t jobs;       /* changes of a job's state */
     uint64_t watches;    /* that left a line of waiters, or were removed */
-    uint32_t background; /* steps of the allowance, expiries, and operators' operations */
+    uint32_t background; /* steps of the allowance, and the changes by expiry and operators */
     uint32_t sources;    /* that took such steps */
 };
 

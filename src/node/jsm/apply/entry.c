@@ -53,6 +53,18 @@ static void apply_request(struct jsm *m, struct jsm_session *s, const struct jsm
     jsm_apply_request(s, item->number, &item->command);
 }
 
+/* The store's limit is on changed records, and a delete changes two. */
+static void apply_background_item(struct jsm *m, const struct jsm_item *item)
+{
+    uint64_t n_news = m->n_news;
+    if (item->kind == JSM_ITEM_OPERATION) {
+        jsm_apply_operation(m, &item->command);
+    } else {
+        jsm_expire(m, item->number);
+    }
+    m->work.background += (uint32_t)cb_max(cb_excess(m->n_news, n_news), 1);
+}
+
 static void apply_item(struct jsm *m, const struct jsm_item *item)
 {
     struct jsm_session *s = jsm_session_get(m, item->session);
@@ -117,17 +129,13 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         }
         return;
     case JSM_ITEM_OPERATION:
-        m->work.background++;
-        jsm_apply_operation(m, &item->command);
+    case JSM_ITEM_EXPIRE_JOB:
+        apply_background_item(m, item);
         return;
     case JSM_ITEM_CONN:
         if (s != NULL) {
             jsm_apply_request(s, 0, &item->command);
         }
-        return;
-    case JSM_ITEM_EXPIRE_JOB:
-        m->work.background++;
-        jsm_expire(m, item->number);
         return;
     case JSM_ITEM_LOWER_LIMITS:
         if (jsm_has(m, JSM_RULE_LOWERED_LIMITS)) { /* no leader logs one earlier */

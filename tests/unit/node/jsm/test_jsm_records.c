@@ -230,6 +230,24 @@ static bool is_news(struct jsm_script *s, struct jsm_store *store, const char *l
     return jsm_has_news(jsm_script_machine(s));
 }
 
+static void background_work_counts_each_changed_record(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct jsm_store store = {0};
+    const struct jsm_item item = {.kind = JSM_ITEM_OPERATION,
+                                  .command = {.op = CB_OP_JOB_DELETE,
+                                              .id = 1,
+                                              .tube = cb_span_str("default"),
+                                              .count = JSM_STATES_ALL}};
+    jsm_script_run(s, "level 8; c1> put 5 0 60 a");
+    jsm_store_drain(&store, jsm_script_machine(s));
+    jsm_script_apply(s, &item, 1);
+    assert_int_equal(jsm_read_work(jsm_script_machine(s)).background, 3); /* job, body and tube */
+    jsm_store_fini(&store);
+    jsm_script_destroy(s);
+}
+
 /* What changes no job and no tube does not ask for a drain. */
 static void only_what_matters_is_news(void **state)
 {
@@ -288,6 +306,7 @@ int main(void)
         TEST_OF(records_of_earlier_formats_are_read, everything),
         cmocka_unit_test(records_of_the_second_format_are_read),
         cmocka_unit_test(a_record_of_a_later_format_is_refused),
+        cmocka_unit_test(background_work_counts_each_changed_record),
         cmocka_unit_test(only_what_matters_is_news),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
