@@ -219,7 +219,7 @@ def backup(options, builds, jobs=3_000_000):
         equal(fill(c, jobs, 100), jobs, "the accepted jobs")
         for label, c.bins["backup"] in builds.items():
             began = time.monotonic()
-            process = c.spawn("backup", "coolbeans", "backup", c.dir / label, c.via_nodes)
+            process = c.spawn("backup", "coolbeans", "backup", c.dir / label, "--rate=1g", c.via_nodes)
             _, status, usage = os.wait4(process.pid, 0)
             equal(status, 0, "the status of the backup")
             rounds.row(label, usage.ru_maxrss // 1024, rounds.number(time.monotonic() - began))
