@@ -136,6 +136,7 @@ static void session_ack(struct model *m, struct model_session *s, uint64_t numbe
 enum event_kind {
     REFILL,
     GATE_REFILL,
+    GATE_LIMIT,
     GATE_END,
     PAUSE_END,
     STANDBY_END,
@@ -166,6 +167,7 @@ static struct event next_event(const struct model *m, uint32_t allowance)
     for (uint32_t i = 0; i < m->n_gates; i++) {
         struct model_gate *g = m->gates[i];
         earlier(&e, model_gate_refill_time(m, g), GATE_REFILL, g->tube->number, g);
+        earlier(&e, model_gate_limit_time(m, g), GATE_LIMIT, g->tube->number, g);
         earlier(&e, model_gate_end_time(g), GATE_END, i, g);
     }
     for (uint32_t i = 0; i < m->n_tubes; i++) {
@@ -213,6 +215,9 @@ static void happen(struct model *m, struct event e)
         break;
     case GATE_REFILL:
         model_gate_refill(m, e.what);
+        break;
+    case GATE_LIMIT:
+        model_gate_limit(m, e.what);
         break;
     case GATE_END:
         model_gate_end(m, e.what);

@@ -86,13 +86,13 @@ struct model_gate *model_gate_of(const struct model *m, const struct model_job *
 enum cb_gate model_gate_cause(const struct model *m, const struct model_job *j)
 {
     const struct model_gate *g = model_gate_of(m, j);
-    if (g == NULL || key_for(m, j, CB_POLICY_GROUP) == NULL) {
+    if (g == NULL) {
         return CB_GATE_OPEN;
     }
     if (g->pause_end != 0) {
         return CB_GATE_PAUSE;
     }
-    if (g->backoff_end != 0 && key_for(m, j, CB_POLICY_GROUP_BACKOFF) != NULL) {
+    if (g->backoff_end != 0) {
         return CB_GATE_BACKOFF;
     }
     const struct cb_policy_value *rate = key_for(m, j, CB_POLICY_GROUP_RATE);
@@ -127,6 +127,7 @@ void model_gate_back_off(struct model *m, const struct model_job *j)
     if (max != NULL && j->delay > 0) {
         struct model_gate *g = make(m, j->tube, model_span(j->group));
         g->backoff_end = cb_max(g->backoff_end, m->now + cb_min(j->delay, max->n) * CB_NS_PER_S);
+        g->released = m->now;
         model_count(m, max, CB_ACTION_THROTTLED);
         m->n_closings[CB_GATE_BACKOFF]++;
     }
@@ -189,6 +190,18 @@ uint64_t model_gate_refill_time(const struct model *m, const struct model_gate *
 void model_gate_refill(struct model *m, struct model_gate *g)
 {
     TAKE_OUT(g->buckets, g->n_buckets, 0);
+    destroy_if_empty(m, g);
+}
+
+uint64_t model_gate_limit_time(const struct model *m, const struct model_gate *g)
+{
+    const struct cb_policy_value *max = model_policy(m, g->tube, CB_POLICY_GROUP_BACKOFF);
+    return g->backoff_end != 0 ? g->released + (max != NULL ? max->n * CB_NS_PER_S : 0) : JSM_NEVER;
+}
+
+void model_gate_limit(struct model *m, struct model_gate *g)
+{
+    g->backoff_end = 0;
     destroy_if_empty(m, g);
 }
 

@@ -11,7 +11,7 @@ struct model_gate {
     uint64_t pause_end, backoff_end; /* 0: none */
     struct model_bucket *buckets;    /* `until` is the time of a bucket's last grant */
     uint32_t n_buckets;
-    uint64_t bucket_opened;
+    uint64_t bucket_opened, released;
 };
 
 /* Returns NULL if the job's group has no gate. */
@@ -26,6 +26,8 @@ struct cb_reply model_gate_pause(struct model *m, const struct cb_command *q);
 /* Each pair gives the time of an event, or JSM_NEVER, and applies that event. */
 uint64_t model_gate_refill_time(const struct model *m, const struct model_gate *g);
 void model_gate_refill(struct model *m, struct model_gate *g);
+uint64_t model_gate_limit_time(const struct model *m, const struct model_gate *g);
+void model_gate_limit(struct model *m, struct model_gate *g);
 uint64_t model_gate_end_time(const struct model_gate *g);
 void model_gate_end(struct model *m, struct model_gate *g);
 

@@ -461,13 +461,12 @@ void model_groups_level_raised(struct model *m)
     }
 }
 
-/* Returns a number for the keys that decide whether the tube's gates are closed. */
-static uint64_t gate_rules(const struct cb_policies *set, const struct model_tube *t)
+/* Returns the limit that applies to the tube's gates, or 0. */
+static uint64_t gate_rate(const struct cb_policies *set, const struct model_tube *t)
 {
     const struct cb_policy_value *rate = model_policy_in(set, t->name, CB_POLICY_GROUP_RATE);
-    bool backs_off = model_policy_in(set, t->name, CB_POLICY_GROUP_BACKOFF) != NULL;
-    return t->n_gates > 0 && model_policy_in(set, t->name, CB_POLICY_GROUP) != NULL
-               ? (rate != NULL ? 2 * rate->n : 0) + backs_off + 1
+    return t->n_gates > 0 && rate != NULL && model_policy_in(set, t->name, CB_POLICY_GROUP) != NULL
+               ? rate->n
                : 0;
 }
 
@@ -476,12 +475,12 @@ void model_groups_policies_changed(struct model *m, const struct cb_policies *be
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         struct model_tube *t = m->tubes[i];
         const struct rules a = rules_of(before, t), b = rules_of(&m->policies, t);
-        if (t->groups.n_jobs == 0 ||
-            (a.takes_turns == b.takes_turns && a.is_ordered == b.is_ordered && a.limit == b.limit &&
-             gate_rules(before, t) == gate_rules(&m->policies, t))) {
-            continue;
+        bool differ =
+            a.takes_turns != b.takes_turns || a.is_ordered != b.is_ordered || a.limit != b.limit;
+        if (t->groups.n_jobs > 0 &&
+            (differ || gate_rate(before, t) != gate_rate(&m->policies, t))) {
+            pause_tube(m, t, differ && a.is_ordered);
         }
-        pause_tube(m, t, a.is_ordered);
     }
     model_groups_catch_up(m);
 }

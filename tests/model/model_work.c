@@ -122,7 +122,8 @@ void model_answer_reserved(struct model *m, const struct model_job *j, uint64_t 
 {
     bool is_limited = m->level >= JSM_LEVEL_RECEIPTS &&
                       (model_policy(m, j->tube, CB_POLICY_CONCURRENCY) != NULL ||
-                       model_group_limit(m, j->tube) > 0);
+                       model_group_limit(m, j->tube) > 0 ||
+                       model_policy(m, j->tube, CB_POLICY_GROUP_BACKOFF) != NULL);
     struct model_bytes body = model_copy(model_span(j->body));
     model_answer(m, j->holder,
                  (struct jsm_result){.request = request,

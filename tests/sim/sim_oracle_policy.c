@@ -79,8 +79,7 @@ static void check_gate(struct sim_oracle *o, const struct model_job *j)
     }
     check_limit(o, j, CB_POLICY_GROUP_RATE, n_granted);
     const struct model_gate *g = model_gate_of(m, j);
-    bool backs_off = model_policy(m, j->tube, CB_POLICY_GROUP_BACKOFF) != NULL;
-    if (g != NULL && (g->pause_end > m->now || (backs_off && g->backoff_end > m->now))) {
+    if (g != NULL && (g->pause_end > m->now || g->backoff_end > m->now)) {
         sim_oracle_violated(o, "P20", "job %" PRIu64 " was reserved from a closed group", j->id);
     }
 }

@@ -384,10 +384,12 @@ static void check_gates(struct check *c)
         CHECK(c, gates->ns == jsm_namespace_of(t) && t->use != JSM_USE_IDLE);
         CHECK(c, check_heap_has(&gates->ns->gates_by_size, &gates->by_size));
         check_block(&c->memory.gates, sizeof(*gates));
-        check_timer(c, &gates->timer);
+        check_timer(c, &gates->rate_timer);
+        check_timer(c, &gates->backoff_timer);
         check_map(c, &gates->by_name);
         check_map_values(c, &gates->by_name, check_gate);
         check_heap(c, &gates->by_grant);
+        check_heap(c, &gates->by_release);
         check_heap(c, &gates->paused);
         check_heap(c, &gates->forgettable);
     }

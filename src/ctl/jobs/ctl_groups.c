@@ -24,7 +24,7 @@ void ctl_group_print(struct cb_buf *out, const struct wire_group_row *g)
     ctl_text_escape(out, g->name, SIZE_MAX);
     cb_buf_printf(out, ": %" PRIu64 " job%s", g->jobs, ctl_text_plural(g->jobs));
     if (g->gate != CB_GATE_OPEN) {
-        cb_buf_printf(out, ", closed by %s for another %s", ctl_group_gate(g),
+        cb_buf_printf(out, ", closed by %s, opens in %s", ctl_group_gate(g),
                       ctl_text_time(g->gate_left_ms).text);
     }
     if (g->blocker != 0) {
@@ -62,7 +62,7 @@ print_table(struct cb_buf *out, const char *title, const struct wire_group_row *
 static void print_closed(struct cb_buf *out, const struct wire_tube_page *page)
 {
     struct cli_table table = {.align = "><><"};
-    cb_buf_append_str(&table.rows, "READY\tCAUSE\tTIME LEFT\tCLOSED GROUPS\n");
+    cb_buf_append_str(&table.rows, "READY\tCAUSE\tOPENS IN\tCLOSED GROUPS\n");
     for (uint32_t i = 0; i < page->n_closed_groups; i++) {
         const struct wire_group_row *g = &page->closed_groups[i];
         cb_buf_printf(&table.rows, "%" PRIu64 "\t%s\t%s\t", g->ready, ctl_group_gate(g),

@@ -65,6 +65,11 @@ bool jobs_pause_group(struct ctl_queue *q,
     if (reply.code == CB_REPLY_REPEATED) {
         warnings->lines[warnings->n++] = "the group was not paused";
     }
+    struct wire_group_row now;
+    if (seconds == 0 && ctl_queue_group(q, &query, &now) && now.gate == CB_GATE_RATE) {
+        warnings->lines[warnings->n++] = "the group is still at its group-rate";
+    }
+    cb_buf_clear(q->error);
     return reply.code != CB_REPLY_FULL ||
            CB_FAIL(q->error,
                    "cannot pause a group of %s: the cluster or the namespace is at its limit of "

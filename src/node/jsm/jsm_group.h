@@ -54,8 +54,7 @@ uint32_t jsm_read_top_groups(const struct jsm *m,
                              enum jsm_group_order order,
                              struct jsm_group_view *out,
                              uint32_t max);
-/* Returns the group of the tube's i-th pause, in no order; or an empty span after the last. It also
- * returns pauses that have no effect because the tube lacks `group`. */
+/* Returns the group of the tube's i-th pause, in no order; or an empty span after the last. */
 struct cb_span
 jsm_read_group_pause(const struct jsm *m, uint32_t tube, uint32_t i, uint64_t *left_ns);
 

@@ -326,7 +326,7 @@ static bool export_jobs(struct backup_run *r)
                           stderr);
     if (r->tally.pauses > 0) {
         fprintf(stderr,
-                "warning: a binlog cannot hold pauses; paused tubes that beanstalkd will serve: "
+                "warning: a binlog cannot hold pauses; paused tubes and groups that will run: "
                 "%" PRIu64 "\n",
                 r->tally.pauses);
     }

@@ -303,7 +303,9 @@ static enum cli_exit run_pause(struct cli *cli)
     cb_buf_append_str(&cli->out, seconds > 0 ? "paused " : "resumed ");
     if (group != NULL) {
         cb_buf_append_str(&cli->out, "the group ");
-        ctl_text_escape(&cli->out, cb_span_str(group), SIZE_MAX);
+        ctl_text_escape(&cli->out,
+                        cb_group_name(cb_span_str(group), (uint8_t[CB_GROUP_NAME_MAX]){0}),
+                        SIZE_MAX);
         cb_buf_append_str(&cli->out, " of ");
     }
     cb_buf_printf(&cli->out, "%s%s%s\n", tube, seconds > 0 ? " for " : "",

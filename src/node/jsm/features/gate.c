@@ -4,37 +4,28 @@
 #include "node/jsm/features/pause.h"
 #include "node/jsm/features/policy.h"
 
-enum cb_gate jsm_gate_cause(const struct jsm_gate *gate, const struct jsm_group_rules *rules)
+enum cb_gate jsm_gate_cause(const struct jsm_gate *gate, uint32_t max_grants)
 {
     const struct jsm_gate_state *s = &gate->state;
-    if (rules->has_gates && s->pause_until_ns != 0) {
+    if (s->pause_until_ns != 0) {
         return CB_GATE_PAUSE;
     }
-    if (rules->backs_off && s->backoff_until_ns != 0) {
+    if (s->backoff_until_ns != 0) {
         return CB_GATE_BACKOFF;
     }
-    return rules->max_grants != 0 && s->grants.sum >= rules->max_grants ? CB_GATE_RATE
-                                                                        : CB_GATE_OPEN;
+    return max_grants != 0 && s->grants.sum >= max_grants ? CB_GATE_RATE : CB_GATE_OPEN;
 }
 
-/* Returns when the window has space for a grant. A lowered rate can need several buckets. */
-static uint64_t refill_ns(const struct jsm_gate *gate)
+uint64_t jsm_gate_left_ns(const struct jsm_gate *gate, uint32_t max_grants)
 {
-    const struct cb_policy_value *rate = cb_policy_get(gate->tube->policy, CB_POLICY_GROUP_RATE);
-    const struct jsm_grants *grants = &gate->state.grants;
-    uint64_t stamp_ns = 0;
-    for (uint64_t i = 0, sum = grants->sum; sum >= rate->n; sum -= grants->buckets[i++].count) {
-        stamp_ns = grants->buckets[i].stamp_ns;
+    const struct jsm_gate_state *s = &gate->state;
+    uint64_t until_ns =
+        cb_max(s->pause_until_ns, cb_min(s->backoff_until_ns, jsm_gate_backoff_limit_ns(gate)));
+    /* A lowered rate can need the end of several buckets. */
+    for (uint64_t i = 0, sum = s->grants.sum; max_grants != 0 && sum >= max_grants; i++) {
+        until_ns = cb_max(until_ns, jsm_gate_bucket_end_ns(gate, i));
+        sum -= s->grants.buckets[i].count;
     }
-    return jsm_time_add(stamp_ns, rate->second * CB_NS_PER_S);
-}
-
-uint64_t jsm_gate_left_ns(const struct jsm_gate *gate, enum cb_gate cause)
-{
-    uint64_t until_ns = cause == CB_GATE_PAUSE     ? gate->state.pause_until_ns
-                        : cause == CB_GATE_BACKOFF ? gate->state.backoff_until_ns
-                        : cause == CB_GATE_RATE    ? refill_ns(gate)
-                                                   : 0;
     return cb_excess(until_ns, gate->tube->machine->now_ns);
 }
 
@@ -100,6 +91,7 @@ void jsm_gate_back_off(const struct jsm_job *j)
     struct jsm_gate *gate = gate_of(g);
     uint64_t until_ns = jsm_time_add(m->now_ns, cb_min(j->delay, max->n) * CB_NS_PER_S);
     gate->state.backoff_until_ns = cb_max(gate->state.backoff_until_ns, until_ns);
+    gate->state.released_ns = m->now_ns;
     jsm_policy_count(m, max, CB_ACTION_THROTTLED);
     commit(gate, g);
 }
@@ -163,9 +155,13 @@ void jsm_gate_run(struct jsm_timer *timer)
 {
     struct jsm_gate *gate;
     if (timer->kind == JSM_DUE_GROUP_RATE) {
-        const struct jsm_gates *gates = CB_CONTAINER(timer, struct jsm_gates, timer);
+        const struct jsm_gates *gates = CB_CONTAINER(timer, struct jsm_gates, rate_timer);
         gate = CB_CONTAINER(gates->by_grant.nodes[0], struct jsm_gate, by_grant);
         jsm_grants_free(&gate->state.grants, 1);
+    } else if (timer->kind == JSM_DUE_GROUP_BACKOFF) {
+        const struct jsm_gates *gates = CB_CONTAINER(timer, struct jsm_gates, backoff_timer);
+        gate = CB_CONTAINER(gates->by_release.nodes[0], struct jsm_gate, by_release);
+        gate->state.backoff_until_ns = 0;
     } else {
         gate = CB_CONTAINER(timer, struct jsm_gate, timer);
         struct jsm_gate_state *s = &gate->state;

@@ -13,7 +13,8 @@
 /* What a gate stores. A time of 0 stands for none. */
 struct jsm_gate_state {
     uint64_t pause_until_ns, backoff_until_ns;
-    /* With the times of the grants, not their ends, so that a new period visits no gate. */
+    /* These have the times of the events, not their ends, so that a new policy visits no gate. */
+    uint64_t released_ns; /* the last release with a delay */
     struct jsm_grants grants;
 };
 
@@ -23,7 +24,7 @@ struct jsm_gate {
     struct jsm_tube *tube;
     struct jsm_gate_state state;
     struct jsm_timer timer; /* the end of its pause or its backoff */
-    struct cb_heap_node by_grant, as_paused, by_worth;
+    struct cb_heap_node by_grant, by_release, as_paused, by_worth;
     struct jsm_gate *same_slot;
     uint8_t name_len;
     uint8_t name[];
@@ -33,9 +34,9 @@ struct jsm_gate {
 struct jsm_gates {
     struct jsm_tube *tube;
     struct cb_map by_name;
-    struct cb_heap by_grant;            /* by their oldest grant... */
-    struct jsm_timer timer;             /* ...and when that leaves its window */
-    struct cb_heap paused, forgettable; /* each gate is in one of them */
+    struct cb_heap by_grant, by_release;        /* the oldest first */
+    struct jsm_timer rate_timer, backoff_timer; /* when the policy ends that oldest one */
+    struct cb_heap paused, forgettable;         /* each gate is in one of them */
     /* How its namespace counts it. */
     struct jsm_namespace *ns;
     uint32_t n_paused, n_forgettable;
@@ -49,9 +50,10 @@ struct jsm_all_gates {
 
 /* ---- gate.c: what closes a gate, and what opens it ---- */
 
-enum cb_gate jsm_gate_cause(const struct jsm_gate *gate, const struct jsm_group_rules *rules);
-/* Returns the time until that cause ends. */
-uint64_t jsm_gate_left_ns(const struct jsm_gate *gate, enum cb_gate cause);
+/* `max_grants` is as in struct jsm_group_rules. */
+enum cb_gate jsm_gate_cause(const struct jsm_gate *gate, uint32_t max_grants);
+/* Returns the time until all causes have ended. */
+uint64_t jsm_gate_left_ns(const struct jsm_gate *gate, uint32_t max_grants);
 /* To be called after a job was reserved, and before one is released. */
 void jsm_gate_count_grant(const struct jsm_job *j);
 void jsm_gate_back_off(const struct jsm_job *j);
@@ -61,7 +63,7 @@ struct cb_reply jsm_gate_pause(struct jsm *m, const struct cb_command *cmd);
 bool jsm_gate_admit_pause(struct jsm *m, struct cb_span tube, struct cb_span group);
 /* Pauses the group unless it has a longer pause. */
 void jsm_gate_restore(struct jsm *m, struct cb_span tube, struct cb_span group, uint32_t seconds);
-/* Runs a timer of JSM_DUE_GATE or JSM_DUE_GROUP_RATE. May end its tube. */
+/* Runs a timer of a gate, or of a tube's gates. May end its tube. */
 void jsm_gate_run(struct jsm_timer *timer);
 /* Forgets some of the gates that exceed the limit which they share with the idle tubes. */
 void jsm_gates_forget_some(struct jsm *m);
@@ -78,8 +80,11 @@ struct jsm_gate *jsm_gate_create(struct jsm_tube *t, struct cb_span name, uint64
 /* To be called after a change of its state. */
 void jsm_gate_index(struct jsm_gate *gate);
 void jsm_gate_destroy(struct jsm_gate *gate);
+/* Return when the tube's present policy ends that bucket of grants, and a backoff at the latest. */
+uint64_t jsm_gate_bucket_end_ns(const struct jsm_gate *gate, uint64_t bucket);
+uint64_t jsm_gate_backoff_limit_ns(const struct jsm_gate *gate);
 /* To be called after the tube's policy has changed, and after a namespace was opened. */
-void jsm_gates_update_timer(struct jsm_gates *gates);
+void jsm_gates_update_timers(struct jsm_gates *gates);
 void jsm_gates_regroup(struct jsm *m);
 /* Returns the gate to forget first. Needs a forgettable one. */
 struct jsm_gate *jsm_gates_least_needed(const struct jsm *m);

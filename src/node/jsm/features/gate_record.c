@@ -18,6 +18,7 @@ static void encode_gate(const struct jsm_stored *s, struct cb_buf *out)
     cb_put_bytes(out, jsm_gate_name(gate));
     cb_put_varint(out, gate->state.pause_until_ns);
     cb_put_varint(out, gate->state.backoff_until_ns);
+    cb_put_varint(out, gate->state.released_ns);
     jsm_grants_encode(&gate->state.grants, out);
 }
 
@@ -26,6 +27,7 @@ struct cb_span jsm_gate_fields_read(struct cb_reader *r, struct jsm_gate_state *
     struct cb_span name = cb_get_bytes(r, CB_GROUP_NAME_MAX);
     *state = (struct jsm_gate_state){.pause_until_ns = cb_get_varint_max(r, JSM_NEVER - 1)};
     state->backoff_until_ns = cb_get_varint_max(r, JSM_NEVER - 1);
+    state->released_ns = cb_get_varint_max(r, JSM_NEVER - 1);
     jsm_grants_decode(&state->grants, r);
     return cb_reader_done(r) && jsm_gate_is_needed(state) ? name : CB_SPAN_NULL;
 }

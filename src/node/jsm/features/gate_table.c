@@ -12,6 +12,15 @@ static bool grant_less(const struct cb_heap_node *a, const struct cb_heap_node *
     return x_ns != y_ns ? x_ns < y_ns : x->id < y->id;
 }
 
+static bool release_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    const struct jsm_gate *x = CB_CONTAINER(a, struct jsm_gate, by_release);
+    const struct jsm_gate *y = CB_CONTAINER(b, struct jsm_gate, by_release);
+    return x->state.released_ns != y->state.released_ns
+               ? x->state.released_ns < y->state.released_ns
+               : x->id < y->id;
+}
+
 static bool pause_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
     return CB_CONTAINER(a, struct jsm_gate, as_paused)->id >
@@ -117,9 +126,11 @@ static struct jsm_gates *create_gates(struct jsm_tube *t)
     gates->tube = t;
     cb_map_init_charged(&gates->by_name, memory);
     cb_heap_init(&gates->by_grant, grant_less, memory);
+    cb_heap_init(&gates->by_release, release_less, memory);
     cb_heap_init(&gates->paused, pause_less, memory);
     cb_heap_init(&gates->forgettable, worth_less, memory);
-    jsm_timer_init(&gates->timer);
+    jsm_timer_init(&gates->rate_timer);
+    jsm_timer_init(&gates->backoff_timer);
     cb_heap_node_init(&gates->by_size);
     join_namespace(gates);
     t->machine->all_gates->n_tubes++;
@@ -133,25 +144,38 @@ static void destroy_gates(struct jsm_gates *gates)
     leave_namespace(gates);
     cb_map_fini(&gates->by_name);
     cb_heap_fini(&gates->by_grant);
+    cb_heap_fini(&gates->by_release);
     cb_heap_fini(&gates->paused);
     cb_heap_fini(&gates->forgettable);
     gates->tube->gates = NULL;
     cb_account_free(&m->memory.gates, gates, sizeof(*gates));
 }
 
-/* Without the key the period is 0, so all windows empty. */
-void jsm_gates_update_timer(struct jsm_gates *gates)
+uint64_t jsm_gate_bucket_end_ns(const struct jsm_gate *gate, uint64_t bucket)
+{
+    const struct cb_policy_value *rate = cb_policy_get(gate->tube->policy, CB_POLICY_GROUP_RATE);
+    return jsm_time_add(gate->state.grants.buckets[bucket].stamp_ns,
+                        rate != NULL ? rate->second * CB_NS_PER_S : 0);
+}
+
+uint64_t jsm_gate_backoff_limit_ns(const struct jsm_gate *gate)
+{
+    const struct cb_policy_value *max = cb_policy_get(gate->tube->policy, CB_POLICY_GROUP_BACKOFF);
+    return jsm_time_add(gate->state.released_ns, max != NULL ? max->n * CB_NS_PER_S : 0);
+}
+
+void jsm_gates_update_timers(struct jsm_gates *gates)
 {
     const struct jsm_tube *t = gates->tube;
-    const struct cb_policy_value *rate = cb_policy_get(t->policy, CB_POLICY_GROUP_RATE);
     const struct cb_heap_node *top = cb_heap_top(&gates->by_grant);
-    uint64_t at_ns = JSM_NEVER;
-    if (top != NULL) {
-        const struct jsm_gate *gate = CB_CONTAINER(top, struct jsm_gate, by_grant);
-        at_ns = jsm_time_add(gate->state.grants.buckets[0].stamp_ns,
-                             rate != NULL ? rate->second * CB_NS_PER_S : 0);
-    }
-    jsm_timer_set(t->machine, &gates->timer, at_ns, JSM_DUE_GROUP_RATE, t->id);
+    uint64_t at_ns = top != NULL
+                         ? jsm_gate_bucket_end_ns(CB_CONTAINER(top, struct jsm_gate, by_grant), 0)
+                         : JSM_NEVER;
+    jsm_timer_set(t->machine, &gates->rate_timer, at_ns, JSM_DUE_GROUP_RATE, t->id);
+    top = cb_heap_top(&gates->by_release);
+    at_ns = top != NULL ? jsm_gate_backoff_limit_ns(CB_CONTAINER(top, struct jsm_gate, by_release))
+                        : JSM_NEVER;
+    jsm_timer_set(t->machine, &gates->backoff_timer, at_ns, JSM_DUE_GROUP_BACKOFF, t->id);
 }
 
 /* ---- one gate ---- */
@@ -176,6 +200,7 @@ struct jsm_gate *jsm_gate_create(struct jsm_tube *t, struct cb_span name, uint64
     memcpy(gate->name, name.ptr, name.len);
     jsm_timer_init(&gate->timer);
     cb_heap_node_init(&gate->by_grant);
+    cb_heap_node_init(&gate->by_release);
     cb_heap_node_init(&gate->as_paused);
     cb_heap_node_init(&gate->by_worth);
     t->gates = t->gates != NULL ? t->gates : create_gates(t);
@@ -190,11 +215,12 @@ void jsm_gate_index(struct jsm_gate *gate)
     struct jsm_gates *gates = gate->tube->gates;
     const struct jsm_gate_state *s = &gate->state;
     cb_heap_set(&gates->by_grant, &gate->by_grant, s->grants.n > 0);
+    cb_heap_set(&gates->by_release, &gate->by_release, s->backoff_until_ns != 0);
     cb_heap_set(&gates->paused, &gate->as_paused, s->pause_until_ns != 0);
     cb_heap_set(&gates->forgettable, &gate->by_worth,
                 s->pause_until_ns == 0 && jsm_gate_is_needed(s));
     set_counts(gates, gates->paused.len, gates->forgettable.len);
-    jsm_gates_update_timer(gates);
+    jsm_gates_update_timers(gates);
     uint64_t at_ns = cb_min(s->pause_until_ns != 0 ? s->pause_until_ns : JSM_NEVER,
                             s->backoff_until_ns != 0 ? s->backoff_until_ns : JSM_NEVER);
     jsm_timer_set(gate->tube->machine, &gate->timer, at_ns, JSM_DUE_GATE, gate->id);

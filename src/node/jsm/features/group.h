@@ -71,7 +71,7 @@ struct jsm_group_rules {
     bool counts_held; /* the group with the fewest held jobs goes first */
     bool expires_all; /* it is ordered, and not only the first job can expire */
     uint32_t limit;   /* of held jobs; 0: none */
-    bool has_gates, backs_off;
+    bool backs_off;
     uint32_t max_grants; /* in a period; 0: any */
 };
 

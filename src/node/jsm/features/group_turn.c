@@ -21,7 +21,6 @@ struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t)
         .is_ordered = is_ordered,
         .counts_held = takes_turns && jsm_has(t->machine, JSM_RULE_FEWEST_HELD_FIRST),
         .expires_all = is_ordered && jsm_has(t->machine, JSM_RULE_ORDERED_JOBS_EXPIRE),
-        .has_gates = true,
         .backs_off = cb_policy_get(t->policy, CB_POLICY_GROUP_BACKOFF) != NULL,
         .max_grants = rate != NULL ? (uint32_t)rate->n : 0,
         .limit = is_ordered      ? 1
@@ -207,21 +206,17 @@ static bool are_equal(struct jsm_group_rules a, struct jsm_group_rules b)
            a.counts_held == b.counts_held && a.expires_all == b.expires_all && a.limit == b.limit;
 }
 
-static bool close_alike(struct jsm_group_rules a, struct jsm_group_rules b)
-{
-    return a.has_gates == b.has_gates && a.backs_off == b.backs_off && a.max_grants == b.max_grants;
-}
-
 void jsm_groups_update_rules(struct jsm_tube *t, bool has_a_gate)
 {
     struct jsm *m = t->machine;
     struct jsm_groups *groups = t->groups;
     const struct jsm_group_rules old = groups->rules;
     groups->rules = jsm_group_rules(t);
-    if (are_equal(old, groups->rules) && (!has_a_gate || close_alike(old, groups->rules))) {
+    if (!are_equal(old, groups->rules)) {
+        groups->unordered_ns = old.is_ordered ? m->now_ns : groups->unordered_ns;
+    } else if (!has_a_gate || old.max_grants == groups->rules.max_grants) {
         return;
     }
-    groups->unordered_ns = old.is_ordered ? m->now_ns : groups->unordered_ns;
     groups->n_stale = groups->by_size.len;
     cb_heap_set(&m->all_groups->stale, &groups->stale, true);
     jsm_mark(m, &groups->stored);

@@ -133,7 +133,7 @@ void jsm_on_tube_policy_set(struct jsm_tube *t, const struct cb_policy *old, boo
         jsm_groups_update_rules(t, t->gates != NULL);
     }
     if (t->gates != NULL) {
-        jsm_gates_update_timer(t->gates);
+        jsm_gates_update_timers(t->gates);
     }
     jsm_expiry_policy_set(t, old);
     if (is_change) {
@@ -589,7 +589,7 @@ struct jsm_gate *jsm_ask_gate(const struct jsm_tube *t, struct cb_span group)
 
 bool jsm_ask_is_closed(const struct jsm_gate *gate)
 {
-    return jsm_gate_cause(gate, &gate->tube->groups->rules) != CB_GATE_OPEN;
+    return jsm_gate_cause(gate, gate->tube->groups->rules.max_grants) != CB_GATE_OPEN;
 }
 
 struct jsm_job *jsm_ask_next_job(const struct jsm_tube *t)
@@ -620,11 +620,13 @@ bool jsm_ask_may_hold_back(const struct jsm_tube *t)
            cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
 }
 
+/* A release that starts a backoff must not wait behind the worker's further reserves either. */
 bool jsm_ask_limits_workers(const struct jsm_tube *t)
 {
     return t->policy != NULL && jsm_has(t->machine, JSM_RULE_FLAG_LIMITED_GRANTS) &&
            (cb_policy_get(t->policy, CB_POLICY_CONCURRENCY) != NULL ||
-            jsm_group_rules(t).limit != 0);
+            jsm_group_rules(t).limit != 0 ||
+            cb_policy_get(t->policy, CB_POLICY_GROUP_BACKOFF) != NULL);
 }
 
 bool jsm_ask_is_unusable(const struct jsm_job *j)

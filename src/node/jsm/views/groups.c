@@ -11,17 +11,16 @@ static const struct jsm_tube *tube_at(const struct jsm *m, uint32_t place)
 static struct jsm_group_view with_gate(struct jsm_group_view v, const struct jsm_gate *gate)
 {
     if (gate != NULL) {
-        const struct jsm_group_rules rules = jsm_group_rules(gate->tube);
-        v.gate = jsm_gate_cause(gate, &rules);
-        v.gate_left_ns = jsm_gate_left_ns(gate, v.gate);
+        uint32_t max_grants = jsm_group_rules(gate->tube).max_grants;
+        v.gate = jsm_gate_cause(gate, max_grants);
+        v.gate_left_ns = jsm_gate_left_ns(gate, max_grants);
     }
     return v;
 }
 
-/* Returns NULL if no pause of a group is in effect. */
 static const struct cb_heap *pauses_of(const struct jsm_tube *t)
 {
-    return t->gates != NULL && jsm_group_rules(t).has_gates ? &t->gates->paused : NULL;
+    return t->gates != NULL ? &t->gates->paused : NULL;
 }
 
 static struct jsm_group_view view_of(const struct jsm_group *g)
@@ -80,7 +79,7 @@ jsm_read_group_pause(const struct jsm *m, uint32_t tube, uint32_t i, uint64_t *l
         return CB_SPAN_NULL;
     }
     const struct jsm_gate *gate = CB_CONTAINER(gates->paused.nodes[i], struct jsm_gate, as_paused);
-    *left_ns = jsm_gate_left_ns(gate, CB_GATE_PAUSE);
+    *left_ns = cb_excess(gate->state.pause_until_ns, m->now_ns);
     return jsm_gate_name(gate);
 }
 

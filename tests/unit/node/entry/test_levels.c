@@ -36,7 +36,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
     [6] = {0x78108b6396b124e1, 0x51396cd0b397e741, 0xc70815b12a1f22ff, 0xe82eeb23e018ae8a},
     [7] = {0xaf36cbfc6e66df83, 0x822eb86bebeafcc9, 0xa6b5e35a766f330b, 0xe2a458c2ef9ad9c0},
-    [8] = {0x21d2a5216991962a, 0xe8edba40e012aded, 0x6598477a6570bd6a, 0x400d393078214b1f},
+    [8] = {0x21d2a5216991962a, 0x56160f3f8f086b3c, 0x3b9f6f353fdd4580, 0x400d393078214b1f},
 };
 
 struct run {

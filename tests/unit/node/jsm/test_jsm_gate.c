@@ -108,6 +108,21 @@ static void only_a_workers_delay_backs_off_and_never_shortens(void **state)
     jsm_script_run(*state, GETS("4 [1]"));
 }
 
+static void a_new_policy_limits_a_backoff_but_no_pause(void **state)
+{
+    set(*state, POLICY(GROUPED, KEY(GROUP_BACKOFF) = N(99)));
+    jsm_script_run(*state, PUT("[1]") PUT("[1]") GETS("1 [1]") "c1> release 1 5 99; +1");
+    struct jsm_result grant;
+    const struct jsm *m = jsm_script_machine(*state);
+    assert_true(jsm_session_result(jsm_session_get(m, jsm_script_session(*state, 1)), 1, &grant));
+    assert_int_equal(grant.count, 1); /* so that the release overtakes a waiting reserve */
+    set(*state, POLICY(GROUPED, KEY(GROUP_BACKOFF) = N(5)));
+    assert_int_equal(pause_group(*state, "default", "1", 1), CB_REPLY_DONE);
+    expect_gate(*state, CB_GATE_PAUSE, 4);
+    set(*state, POLICY(KEY(MAX_JOBS) = N(9)));
+    jsm_script_run(*state, GETS_NONE "+1\n" GETS("2 [1]"));
+}
+
 static void a_pause_holds_later_puts_and_ends_no_pause_of_the_tube(void **state)
 {
     assert_int_equal(pause_group(*state, "default", "1", 10), CB_REPLY_REFUSED);
@@ -199,6 +214,7 @@ int main(void)
         RELOADING(a_trickle_cannot_escape_the_rate),
         RELOADING(a_new_rate_applies_to_earlier_grants),
         TEST(only_a_workers_delay_backs_off_and_never_shortens),
+        TEST(a_new_policy_limits_a_backoff_but_no_pause),
         TEST(a_pause_holds_later_puts_and_ends_no_pause_of_the_tube),
         TEST(the_largest_namespace_loses_a_rate_but_no_pause),
         RELOADING(a_release_after_an_error_text_is_a_retry),

@@ -45,7 +45,7 @@ static const struct {
     [5] = {160, 0x11293ead29cd5990, 0x3a8e204b20e7a399},
     [6] = {400, 0xa34490aa66931bda, 0x481efa7705f91237},
     [7] = {420, 0x6459fa6c057d50d8, 0x5a7d11874ed8b3bc},
-    [8] = {100, 0x4d7ff7047c43bb30, 0x0d6c7e10d614e974},
+    [8] = {100, 0x7ff1c37a9afb33f3, 0xc78adb561dd3a883},
 };
 
 #define FOLD(digest, ...)                                                                          \
