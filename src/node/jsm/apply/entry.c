@@ -184,10 +184,11 @@ static void begin_entry(struct jsm *m, uint64_t index, const struct jsm_entry *e
 void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
 {
     CB_ASSERT(index > m->index);
+    uint64_t before_ns = m->now_ns;
     begin_entry(m, index, entry);
     if (entry->n_items > 0 && entry->items[0].kind == JSM_ITEM_RESUME) {
         resume_all(m); /* before the timers, or a TTR could end during the failover */
-        m->activities->elected_ns = m->now_ns;
+        jsm_activity_leader_begins(m, m->now_ns - before_ns);
     }
     run_due_work(m);
     uint32_t n_opens = 0;

@@ -120,6 +120,14 @@ static void start_measuring(struct jsm_tube *t)
 
 /* ---- measuring ---- */
 
+/* Workers stay connected through a quick failover, so it must not hide a stuck tube. */
+void jsm_activity_leader_begins(struct jsm *m, uint64_t gap_ns)
+{
+    if (gap_ns >= RECONNECT_NS || m->activities->elected_ns == 0) {
+        m->activities->elected_ns = m->now_ns;
+    }
+}
+
 static void start_period(struct jsm *m, struct jsm_activity *a)
 {
     uint64_t ended = periods_ended(a, m->now_ns);

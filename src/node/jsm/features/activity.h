@@ -51,12 +51,14 @@ struct jsm_activities {
     struct cb_list ended; /* by the end of their tube */
     struct cb_map ended_by_name;
     uint64_t failures;
-    uint64_t elected_ns; /* the current leader's first entry */
+    uint64_t elected_ns; /* the end of the last outage */
 };
 
 void jsm_activities_init(struct jsm *m);
 /* All tubes must have ended. */
 void jsm_activities_fini(struct jsm *m);
+/* `gap_ns` is the time since the previous leader's last entry. */
+void jsm_activity_leader_begins(struct jsm *m, uint64_t gap_ns);
 void jsm_activity_tube_begins(struct jsm_tube *t);
 void jsm_activity_tube_ends(struct jsm_tube *t);
 /* `due_age_ns` is the job's age when it was first due. */
