@@ -104,6 +104,11 @@ bool ctl_installed_is_operator(void)
     return rpc_tls() != NULL && tls_identity(rpc_tls())->role >= TLS_ROLE_OPERATOR;
 }
 
+const char *ctl_installed_cluster(void)
+{
+    return rpc_tls() != NULL ? tls_identity(rpc_tls())->cluster : NULL;
+}
+
 const char *ctl_installed_namespace(void)
 {
     const char *ns = rpc_tls() != NULL ? tls_identity(rpc_tls())->ns : "";

@@ -36,6 +36,8 @@ CB_MUST_USE bool ctl_installed_use(const struct ctl_identity *id, struct cb_buf 
 bool ctl_installed_is_viewer(void);
 /* Returns whether it is an operator's or a team's. */
 bool ctl_installed_is_operator(void);
+/* Returns the name of its cluster, or NULL. */
+const char *ctl_installed_cluster(void);
 /* Returns the namespace that it is limited to, or NULL. */
 const char *ctl_installed_namespace(void);
 /* Returns all zeros if no identity is in use. */

@@ -263,6 +263,16 @@ bool ctl_leader_is_missing(const struct ctl_leader *l)
     return l->status.n_members > 0 && (l->status.leader == 0 || l->status.leader == l->status.id);
 }
 
+void ctl_leader_ask_members(const struct ctl_leader *l, struct ctl_status *out)
+{
+    const char *addresses[CB_CLUSTER_NODES_MAX];
+    unsigned n = 0;
+    for (; n < l->n && n < CB_CLUSTER_NODES_MAX; n++) {
+        addresses[n] = l->addresses[n];
+    }
+    ctl_status_ask(out, addresses, n, CTL_STATUS_TIMEOUT_MS);
+}
+
 uint64_t ctl_leader_cluster(const struct ctl_leader *l)
 {
     return l->cluster;

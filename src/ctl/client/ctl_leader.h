@@ -39,6 +39,9 @@ bool ctl_leader_has_refused(const struct ctl_leader *l);
 bool ctl_leader_has_resent(const struct ctl_leader *l);
 /* After a failed call: returns whether a member has reported that there is no leader. */
 bool ctl_leader_is_missing(const struct ctl_leader *l);
+struct ctl_status;
+/* Requests the status of the targets and of the members that they named, which needs no leader. */
+void ctl_leader_ask_members(const struct ctl_leader *l, struct ctl_status *out);
 /* Returns the targets' cluster id, which may be 0. */
 uint64_t ctl_leader_cluster(const struct ctl_leader *l);
 /* Returns the buffer that receives errors. */

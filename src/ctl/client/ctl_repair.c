@@ -163,6 +163,57 @@ void ctl_repair_quorum(const struct ctl_status *s, struct cb_buf *out)
                            "permanently, on {name}, {recover}");
 }
 
+/* The others may know more than this tool could find out. */
+void ctl_repair_describe_outage(const struct ctl_status *s, struct cb_buf *out)
+{
+    bool is_one_there = ctl_status_has_loading(s);
+    bool has_begun = is_one_there;
+    bool has_tls_error = false;
+    bool is_misplaced = false;
+    const struct ctl_member *witness;
+    const struct ctl_member *hidden = ctl_status_hidden_leader(s, &witness);
+    if (hidden != NULL) {
+        cb_buf_printf(out,
+                      "%s is the leader according to %s, but does not reply to this host at %s.\n",
+                      hidden->name, witness->name, hidden->grpc);
+        return;
+    }
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        is_one_there |= m->alive;
+        has_tls_error |= m->tls_error[0] != '\0';
+        has_begun |= m->alive && strcmp(m->role, "starting") != 0;
+        is_misplaced |= m->misplaced[0] != '\0';
+    }
+    if (is_misplaced) {
+        cb_buf_append_str(out, "No leader: nodes run at the addresses of other members.\n");
+        return;
+    }
+    if (!is_one_there && has_tls_error) {
+        cb_buf_append_str(out, "The state of the cluster is unknown: no TLS connection succeeded.\n"
+                               "  fix: if this user has no valid certificate, " CTL_REPAIR_IDENTITY
+                               "\n");
+        return;
+    }
+    if (!is_one_there) {
+        cb_buf_append_str(
+            out, "No node replies: check the addresses, and that the nodes are running.\n");
+        return;
+    }
+    if (!has_begun) {
+        cb_buf_append_str(
+            out,
+            "No leader yet: a new cluster begins when all of its members are up.\n"
+            "If these nodes have lost their data, start a member that has it; see RECOVERY.md.\n");
+        return;
+    }
+    cb_buf_append_str(
+        out, "No leader: a majority of the members (a quorum) must be up to elect one.\n"
+             "Clients wait. If the outage continues, the proxies close their connections.\n"
+             "  fix: ");
+    ctl_repair_quorum(s, out);
+    cb_buf_append_str(out, "\n");
+}
+
 void ctl_repair_explain_no_leader(const struct ctl_status *s, struct cb_buf *out)
 {
     const struct ctl_member *witness;

@@ -27,6 +27,8 @@ bool ctl_repair_member(const struct ctl_status *s, const struct ctl_member *m, s
 /* Appends the repair for a cluster whose reachable members have no leader. */
 void ctl_repair_quorum(const struct ctl_status *s, struct cb_buf *out);
 
+/* Appends the lines of `status` for a cluster without a leader, with their repair. */
+void ctl_repair_describe_outage(const struct ctl_status *s, struct cb_buf *out);
 /* Appends why `s` has no leader. That is a lost quorum only if this host can query the nodes. */
 void ctl_repair_explain_no_leader(const struct ctl_status *s, struct cb_buf *out);
 /* Returns true if a health verdict says that the member's history differs from another's. */

@@ -14,6 +14,11 @@ static const char *const explanations[] = {
     [CB_CAUSE_CONNECTION_LOST] = "its worker lost the connection, and may still be running it",
 };
 
+const char *ctl_failure_explain(uint32_t cause)
+{
+    return cb_cause_name(cause) != NULL ? explanations[cause] : NULL;
+}
+
 /* Without a policy's count, each reservation of a job that still failed was an attempt. Laravel
  * counts in the same way. */
 static uint64_t attempts_of(const struct wire_job_row *job)
@@ -43,7 +48,7 @@ struct ctl_failure ctl_failure_of(const struct wire_job_row *job)
     struct ctl_failure f = {.attempts = attempts_of(job) + ctl_body_attempts(job->body),
                             .cause = cb_cause_name(cause),
                             .origin = ctl_body_transport(job->body)};
-    f.explanation = f.cause != NULL ? explanations[cause] : NULL;
+    f.explanation = ctl_failure_explain(cause);
     if (job->origin.len > 0) {
         (void)snprintf(f.origin.name, sizeof(f.origin.name), "%.*s", CTL_TEXT(job->origin));
     }

@@ -15,6 +15,8 @@ struct ctl_failure {
     struct ctl_body_type origin; /* a tube, or a transport of Symfony; empty if it never moved */
 };
 
+/* Returns a clause such as "its TTR expired", or NULL if the cause is no known failure. */
+const char *ctl_failure_explain(uint32_t cause);
 /* Returns how much of each body a list of the tube needs to name its jobs. `tube` may be NULL. */
 uint32_t ctl_failure_body_bytes(const struct wire_tube_row *tube);
 /* Returns the origin of a failed dead letter, and otherwise the tube of the job or of its list. */

@@ -1,10 +1,13 @@
 #include "ctl/jobs/ctl_json.h"
 
+#include <inttypes.h>
+
 #include "common/base/cb_extras.h"
 #include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_body.h"
+#include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_failure.h"
 
 void ctl_json_set(json_t *object, const char *key, json_t *value)
@@ -79,13 +82,8 @@ static json_t *groups_json(const struct wire_tube_groups *groups)
     return object;
 }
 
-json_t *ctl_json_tube(const struct wire_tube_row *tube)
+static json_t *with_details(json_t *object, const struct wire_tube_row *tube)
 {
-    json_t *object = json_object();
-    ctl_json_set(object, "name", ctl_json_text(tube->name));
-#define X(number, name) ctl_json_set_number(object, #name, tube->name);
-    WIRE_TUBE_NUMBERS(X)
-#undef X
     ctl_json_set_number(object, "failed", ctl_tube_failed(tube));
     ctl_json_set(object, "activity",
                  tube->activity.window_ms > 0 ? activity_json(&tube->activity) : json_null());
@@ -94,7 +92,18 @@ json_t *ctl_json_tube(const struct wire_tube_row *tube)
     }
     ctl_json_set(object, "throttle",
                  text_or_null(cb_span_str(ctl_policy_throttle_name(tube->throttle))));
+    ctl_json_set(object, "diagnosis", ctl_diagnosis_json(tube));
     return object;
+}
+
+json_t *ctl_json_tube(const struct wire_tube_row *tube)
+{
+    json_t *object = json_object();
+    ctl_json_set(object, "name", ctl_json_text(tube->name));
+#define X(number, name) ctl_json_set_number(object, #name, tube->name);
+    WIRE_TUBE_NUMBERS(X)
+#undef X
+    return with_details(object, tube);
 }
 
 json_t *ctl_json_tube_of(const struct ctl_tubes *tubes, const struct wire_tube_row *tube)
@@ -106,6 +115,26 @@ json_t *ctl_json_tube_of(const struct ctl_tubes *tubes, const struct wire_tube_r
         ctl_json_set(object, "retrying", json_null());
     }
     return object;
+}
+
+/* Building an object costs far more than printing its numbers. A tube's name needs no escapes. */
+void ctl_json_append_tube(struct cb_buf *out,
+                          const struct ctl_tubes *tubes,
+                          const struct wire_tube_row *tube)
+{
+    if (!tubes->tracks_failures) {
+        cli_json_append(out, ctl_json_tube_of(tubes, tube));
+        return;
+    }
+#define FORMAT(number, name) ",\"" #name "\":%" PRIu64
+#define VALUE(number, name) , tube->name
+    cb_buf_printf(out, "{\"name\":\"%.*s\"" WIRE_TUBE_NUMBERS(FORMAT),
+                  CTL_TEXT(tube->name) WIRE_TUBE_NUMBERS(VALUE));
+    struct cb_buf details = CB_BUF_NULL;
+    cli_json_append(&details, with_details(json_object(), tube));
+    details.base[0] = ','; /* in place of its opening brace */
+    cb_buf_append(out, details.base, cb_buf_len(&details));
+    cb_buf_fini(&details);
 }
 
 void ctl_json_set_bytes(json_t *object,

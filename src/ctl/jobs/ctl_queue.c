@@ -6,6 +6,7 @@
 #include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/client/ctl_status.h"
+#include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_history.h"
 #include "ctl/offline/pages.h"
 
@@ -116,6 +117,7 @@ bool ctl_queue_tubes(struct ctl_queue *q, const char *only, struct ctl_tubes *ou
         wire_tube_query_encode(&query, &request);
         if (!call(q, WIRE_JOBS_LIST_TUBES, &request, &reply) ||
             !is_sound(q, wire_tube_page_decode(page, reply))) {
+            ctl_tubes_fini(out);
             return false;
         }
         query.from = page->next;
@@ -350,6 +352,16 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
     }
     wire_job_page_fini(&page);
     return ok;
+}
+
+void ctl_queue_explain(struct ctl_queue *q, const struct ctl_job *job, struct cb_buf *out)
+{
+    struct ctl_tubes one = {0};
+    if (job->row.state == CB_STATE_READY && ctl_queue_tubes(q, job->tube, &one) && one.n > 0) {
+        ctl_diagnosis_of_job(out, one.rows, &job->row, job->row.group.len > 0 ? &job->group : NULL);
+    }
+    cb_buf_clear(q->error);
+    ctl_tubes_fini(&one);
 }
 
 struct tail {

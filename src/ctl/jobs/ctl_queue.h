@@ -120,5 +120,7 @@ struct ctl_job {
 /* Adds what only the leader knows: holder, group, condition, cause and revision.
  * Needs `q->leader`. */
 CB_MUST_USE bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job);
+/* After that: appends why the job waits, if it is ready and its tube can be read. */
+void ctl_queue_explain(struct ctl_queue *q, const struct ctl_job *job, struct cb_buf *out);
 
 #endif

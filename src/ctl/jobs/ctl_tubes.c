@@ -3,11 +3,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_diagnosis.h"
 
-const char *const ctl_tube_orders[] = {"name",   "jobs",     "age",  "buried",
-                                       "failed", "retrying", "runs", NULL};
+const char *const ctl_tube_orders[] = {"name",     "jobs", "age",     "buried", "failed",
+                                       "retrying", "runs", "trouble", NULL};
 
 static int by_name(const void *a, const void *b)
 {
@@ -24,6 +26,9 @@ static uint64_t key_of(const struct wire_tube_row *t, enum ctl_tube_order order)
            : order == CTL_BY_FAILED          ? ctl_tube_failed(t)
            : order == CTL_BY_FAILED_ANYWHERE ? ctl_tube_failed(t) + t->failed_elsewhere
            : order == CTL_BY_RETRYING        ? t->retrying
+           : order == CTL_BY_TROUBLE         ? ctl_diagnose(t).concern == CTL_TROUBLE
+           : order == CTL_BY_CONCERN         ? ctl_diagnose(t).concern
+           : order == CTL_BY_NAME            ? 0
            : order == CTL_BY_RUNS            ? ctl_tube_per_hour(t, t->activity.runs)
                                              : ctl_tube_jobs(t);
 }
@@ -35,8 +40,22 @@ static int by_key(const void *a, const void *b, void *order)
     return x == y ? by_name(a, b) : x > y ? -1 : 1;
 }
 
+static void copy_rows(struct ctl_tubes *t, const struct wire_tube_page *page)
+{
+    t->rows = cb_realloc(t->rows, (t->n + page->n_tubes + 1) * sizeof(*t->rows));
+    for (uint32_t i = 0; i < page->n_tubes; i++) {
+        t->rows[t->n++] = page->tubes[i];
+    }
+}
+
 struct wire_tube_page *ctl_tubes_add_page(struct ctl_tubes *t)
 {
+    if (t->n_pages > 0) { /* so that the rows are not in memory twice */
+        struct wire_tube_page *last = &t->pages[t->n_pages - 1];
+        copy_rows(t, last);
+        cb_free(last->tubes);
+        *last = (struct wire_tube_page){.arena = last->arena};
+    }
     t->pages = cb_realloc(t->pages, (t->n_pages + 1) * sizeof(*t->pages));
     t->pages[t->n_pages] = (struct wire_tube_page){0};
     return &t->pages[t->n_pages++];
@@ -44,15 +63,13 @@ struct wire_tube_page *ctl_tubes_add_page(struct ctl_tubes *t)
 
 void ctl_tubes_join_pages(struct ctl_tubes *t)
 {
-    size_t n = 0;
-    t->rows = cb_malloc(t->n_pages * WIRE_PAGE_ROWS_MAX * sizeof(*t->rows));
-    for (size_t p = 0; p < t->n_pages; p++) {
-        for (uint32_t i = 0; i < t->pages[p].n_tubes; i++) {
-            t->rows[n++] = t->pages[p].tubes[i];
-        }
-        t->next_id = t->pages[p].next_id;
-        t->tracks_failures = t->pages[p].tracks_failures;
-    }
+    const struct wire_tube_page *last = &t->pages[t->n_pages - 1];
+    copy_rows(t, last);
+    t->next_id = last->next_id;
+    t->tracks_failures = last->tracks_failures;
+    t->tracks_flow = last->tracks_flow;
+    size_t n = t->n;
+    t->n = 0;
     qsort(t->rows, n, sizeof(*t->rows), by_name);
     for (size_t i = 0; i < n; i++) {
         if (t->n == 0 || by_name(&t->rows[t->n - 1], &t->rows[i]) != 0) {
@@ -87,6 +104,31 @@ void ctl_tubes_sort(struct ctl_tubes *t, enum ctl_tube_order order)
     if (order != CTL_BY_NAME) {
         qsort_r(t->rows, t->n, sizeof(*t->rows), by_key, &order);
     }
+}
+
+size_t ctl_tubes_first(const struct ctl_tubes *t,
+                       enum ctl_tube_order order,
+                       bool (*accepts)(const struct wire_tube_row *row, const void *data),
+                       const void *data,
+                       const struct wire_tube_row **out,
+                       size_t max)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < t->n; i++) {
+        if (!accepts(&t->rows[i], data)) {
+            continue;
+        }
+        uint64_t key = key_of(&t->rows[i], order);
+        size_t at = cb_min(n++, max);
+        while (at > 0 && key_of(out[at - 1], order) < key) {
+            at--;
+        }
+        if (at < max) {
+            memmove(out + at + 1, out + at, (cb_min(n, max) - at - 1) * sizeof(void *));
+            out[at] = &t->rows[i];
+        }
+    }
+    return n;
 }
 
 const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_span name)

@@ -18,7 +18,9 @@ enum ctl_tube_order {
     CTL_BY_FAILED,
     CTL_BY_RETRYING,
     CTL_BY_RUNS,
-    CTL_BY_FAILED_ANYWHERE /* it has no name */
+    CTL_BY_TROUBLE,
+    CTL_BY_CONCERN, /* these two have no name */
+    CTL_BY_FAILED_ANYWHERE
 };
 extern const char *const ctl_tube_orders[]; /* their names, then NULL */
 
@@ -27,9 +29,10 @@ struct ctl_tubes {
     struct wire_tube_row *rows;
     size_t n;
     uint64_t next_id;             /* every job that is counted has a lower id */
-    struct wire_tube_page *pages; /* the names lie in these */
+    struct wire_tube_page *pages; /* they own the names; only the last keeps its rows */
     size_t n_pages;
     bool tracks_failures; /* the leader runs 0.4.0 or later */
+    bool tracks_flow;     /* it is newer than 0.6.0 */
 };
 
 /* An empty page, borrowed until the next one is added. */
@@ -41,6 +44,14 @@ void ctl_tubes_fini(struct ctl_tubes *t);
 void ctl_tubes_filter(struct ctl_tubes *t, const char *text);
 /* From the order of their names to another, the largest first. */
 void ctl_tubes_sort(struct ctl_tubes *t, enum ctl_tube_order order);
+/* Fills `out` with the first `max` tubes in that order that `accepts` selects, without sorting the
+ * others. Returns how many it selects in all. The tubes must be in the order of their names. */
+size_t ctl_tubes_first(const struct ctl_tubes *t,
+                       enum ctl_tube_order order,
+                       bool (*accepts)(const struct wire_tube_row *row, const void *data),
+                       const void *data,
+                       const struct wire_tube_row **out,
+                       size_t max);
 /* While they are in the order of their names. NULL: there is none. */
 const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_span name);
 /* Returns the tube with the group that has been blocked the longest, or NULL. */
@@ -55,6 +66,12 @@ void ctl_tubes_append_cells(struct cb_buf *rows, const struct wire_tube_row *t);
 static inline uint64_t ctl_tube_failed(const struct wire_tube_row *t)
 {
     return t->buried + t->dead_letters;
+}
+
+/* A worker with several tubes may watch only one at a time. */
+static inline bool ctl_tube_is_unwatched(const struct wire_tube_row *t)
+{
+    return t->watching == 0 && t->activity.runs == 0;
 }
 
 /* Converts a count of the tube's activity to a rate. */

@@ -50,52 +50,12 @@ static void print_fix(struct cb_buf *fix, FILE *out)
     cb_buf_fini(fix);
 }
 
-/* The others may know more than this tool could find out. */
 static void print_no_leader(const struct ctl_status *s, FILE *out)
 {
-    bool is_one_there = ctl_status_has_loading(s);
-    bool has_begun = is_one_there;
-    bool has_tls_error = false;
-    bool is_misplaced = false;
-    const struct ctl_member *witness;
-    const struct ctl_member *hidden = ctl_status_hidden_leader(s, &witness);
-    if (hidden != NULL) {
-        fprintf(out, "\n%s is the leader according to %s, but does not reply to this host at %s.\n",
-                hidden->name, witness->name, hidden->grpc);
-        return;
-    }
-    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
-        is_one_there |= m->alive;
-        has_tls_error |= m->tls_error[0] != '\0';
-        has_begun |= m->alive && strcmp(m->role, "starting") != 0;
-        is_misplaced |= m->misplaced[0] != '\0';
-    }
-    if (is_misplaced) {
-        fputs("\nNo leader: nodes run at the addresses of other members.\n", out);
-        return;
-    }
-    if (!is_one_there && has_tls_error) {
-        fputs("\nThe state of the cluster is unknown: no TLS connection succeeded.\n"
-              "  fix: if this user has no valid certificate, " CTL_REPAIR_IDENTITY "\n",
-              out);
-        return;
-    }
-    if (!is_one_there) {
-        fputs("\nNo node replies: check the addresses, and that the nodes are running.\n", out);
-        return;
-    }
-    if (!has_begun) {
-        fputs("\nNo leader yet: a new cluster begins when all of its members are up.\n"
-              "If these nodes have lost their data, start a member that has it; see RECOVERY.md.\n",
-              out);
-        return;
-    }
-    struct cb_buf fix = CB_BUF_NULL;
-    fputs("\nNo leader: a majority of the members (a quorum) must be up to elect one.\n"
-          "Clients wait. If the outage continues, the proxies close their connections.\n",
-          out);
-    ctl_repair_quorum(s, &fix);
-    print_fix(&fix, out);
+    struct cb_buf text = CB_BUF_NULL;
+    ctl_repair_describe_outage(s, &text);
+    fprintf(out, "\n%.*s", CTL_TEXT(cb_buf_span(&text)));
+    cb_buf_fini(&text);
 }
 
 static void print_summary(const struct ctl_status *s, FILE *out)

@@ -6,6 +6,10 @@
 #include "ctl/cmd/health/doctor_rolling.h"
 #include "ctl/cmd/health/doctor_stop.h"
 
+struct doctor_options {
+    bool tubes;
+};
+
 static enum cli_exit run_doctor(struct cli *cli)
 {
     static const enum cli_exit statuses[] = {
@@ -20,19 +24,26 @@ static enum cli_exit run_doctor(struct cli *cli)
     if (ctl_status_leader(&facts.status) != NULL) {
         ctl_history_survey(t, &facts.history);
     }
+    facts.warns_of_tubes = ((const struct doctor_options *)cli->options)->tubes;
     doctor_judge(&facts, &report);
     (cli->json ? doctor_print_json : doctor_print_text)(&facts, &report, stdout);
-    enum cli_exit status = report.n > 0 ? statuses[report.findings[0].check->severity] : CLI_DONE;
+    enum cli_exit status = report.n > 0 ? statuses[report.findings[0].severity] : CLI_DONE;
     doctor_report_fini(&report);
     doctor_facts_fini(&facts);
     return status;
 }
 
+static const struct cb_option doctor_flags[] = {
+    {CLI_OPTION(doctor_options, tubes, "tubes", FLAG, NULL),
+     .help = "count a tube that is full, looping or 15 minutes without workers as a warning"},
+};
+
 const struct cli_command cmd_doctor = {
     .name = "doctor",
     .summary = "find problems and suggest fixes",
     .description =
-        "Checks every member and proxy. Prints each problem, why it matters and how to fix it.\n"
+        "Checks every member, proxy and tube. Prints each problem, why it matters and how to fix "
+        "it.\n"
         "The page that it names is in the manual: /usr/share/doc/coolbeans, or docs/ in the "
         "source.\n"
         "Exit status: 0 healthy or only notes, 1 warnings, 3 errors.",
@@ -41,6 +52,7 @@ const struct cli_command cmd_doctor = {
     .needs = CLI_NODES,
     .timeout = "1s",
     .has_json = true,
+    CLI_OPTIONS(doctor_options, doctor_flags),
     .run = run_doctor,
 };
 

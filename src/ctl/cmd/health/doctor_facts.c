@@ -125,9 +125,7 @@ static void ask_for_policies(struct doctor_facts *f, const struct ctl_member *le
             ctl_policies_read(l, &f->policies) && count_forgotten(&f->policies) > f->forgotten_puts;
     }
     struct ctl_queue queue = {.leader = l, .cluster = only.cluster, .error = &ignored};
-    bool needs_tubes = cb_policies_have(&f->policies.set, CB_POLICY_GROUP) ||
-                       ctl_status_problem(&f->status)[0] != '\0';
-    if (needs_tubes && !ctl_queue_tubes(&queue, NULL, &f->tubes)) {
+    if (!ctl_queue_tubes(&queue, NULL, &f->tubes)) {
         ctl_tubes_fini(&f->tubes);
     }
     ctl_leader_close(l);

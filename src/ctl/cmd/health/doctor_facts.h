@@ -46,7 +46,8 @@ struct doctor_facts {
     struct wire_watch *stranded; /* proxies that reach a member, but cannot use the leader */
     uint32_t n_stranded;
     struct ctl_policies policies; /* empty if they cannot be read */
-    struct ctl_tubes tubes;       /* the same, and unless groups are used or puts refused */
+    struct ctl_tubes tubes;       /* the same */
+    bool warns_of_tubes;          /* the caller may set it */
     uint64_t forgotten_puts;      /* by all policies together */
     bool is_forgetting;           /* that number rose while it was watched */
     struct ctl_largest largest;

@@ -8,11 +8,13 @@
 #include "common/base/cb_mem.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_repair.h"
+#include "ctl/jobs/ctl_diagnosis.h"
 
 /* Where the alerts of deploy/prometheus look at the same thing, they have the same bound. */
 #define LAG_MAX 10000
 #define FULL_PERCENT 80
 #define BLOCKED_MAX_MS 900000
+#define TUBE_FINDINGS_MAX 100 /* of each check */
 #define DAY_S 86400
 #define CERTIFICATE_DAYS 30 /* for releases that do not report a renewal date */
 /* Slower than a turning disk. The first few writes compete with the start, and prove nothing. */
@@ -34,6 +36,7 @@ struct visit {
     const char *subject;
     struct cb_advice advice;
     bool is_proxy;
+    enum doctor_severity least; /* findings are raised to it */
     struct doctor_report *report;
 };
 
@@ -42,7 +45,7 @@ static struct doctor_finding *make_room(struct doctor_report *r, enum doctor_sev
 {
     size_t at = r->n++;
     r->findings = cb_realloc(r->findings, r->n * sizeof(*r->findings));
-    for (; at > 0 && r->findings[at - 1].check->severity < severity; at--) {
+    for (; at > 0 && r->findings[at - 1].severity < severity; at--) {
         r->findings[at] = r->findings[at - 1];
     }
     return &r->findings[at];
@@ -53,8 +56,9 @@ CB_PRINTF(3, 4)
 static struct cb_buf *
 found(const struct visit *v, const struct doctor_check *check, const char *seen, ...)
 {
-    struct doctor_finding *f = make_room(v->report, check->severity);
-    *f = (struct doctor_finding){.check = check};
+    enum doctor_severity severity = check->severity > v->least ? check->severity : v->least;
+    struct doctor_finding *f = make_room(v->report, severity);
+    *f = (struct doctor_finding){.check = check, .severity = severity};
     (void)snprintf(f->subject, sizeof(f->subject), "%s", v->subject);
     va_list args;
     va_start(args, seen);
@@ -267,6 +271,35 @@ static void judge_blocked_groups(const struct visit *v)
         found(v, &check_group_blocked,
               "a group of %.*s has been blocked for %s; blocked groups: %" PRIu64,
               CTL_TEXT(t->name), ctl_text_time(t->groups.blocked_ms).text, n);
+    }
+}
+
+static const struct doctor_check *check_of_tube(const struct wire_tube_row *t)
+{
+    const struct ctl_diagnosis d = ctl_diagnose(t);
+    bool is_long = ctl_diagnosis_idle_ms(t) >= CTL_LONG_WAIT_MS;
+    return t->flow.is_full                            ? &check_tube_full
+           : d.wait == CTL_TUBE_LOOPING               ? &check_tube_looping
+           : d.wait == CTL_TUBE_NO_WORKERS && is_long ? &check_tube_without_workers
+                                                      : NULL;
+}
+
+static void judge_tubes(struct visit v, const struct doctor_check *check)
+{
+    const struct ctl_tubes *tubes = &v.facts->tubes;
+    char name[CB_TUBE_NAME_MAX + 1];
+    v.subject = name;
+    v.least = v.facts->warns_of_tubes ? DOCTOR_WARNING : DOCTOR_NOTE;
+    for (size_t i = 0, n = 0; i < tubes->n && n < TUBE_FINDINGS_MAX; i++) {
+        const struct wire_tube_row *t = &tubes->rows[i];
+        if (check_of_tube(t) == check) {
+            struct cb_buf facts = CB_BUF_NULL;
+            (void)snprintf(name, sizeof(name), "%.*s", CTL_TEXT(t->name));
+            ctl_diagnosis_facts(&facts, t);
+            ctl_diagnosis_advice(found(&v, check, "%.*s", CTL_TEXT(cb_buf_span(&facts))), t);
+            cb_buf_fini(&facts);
+            n++;
+        }
     }
 }
 
@@ -570,6 +603,12 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
         judge_policies(&v);
         judge_blocked_groups(&v);
         judge_missing_groups(&v);
+        judge_tubes(v, &check_tube_full);
+        judge_tubes(v, &check_tube_looping);
+        judge_tubes(v, &check_tube_without_workers);
+        if (f->warns_of_tubes && !f->tubes.tracks_flow) {
+            found(&v, &check_tubes_unchecked, "the leader did not report the state of the tubes");
+        }
     }
     for (unsigned i = 0; i < s->n; i++) {
         v.subject = doctor_name_of(&s->members[i]);

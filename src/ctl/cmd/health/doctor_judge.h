@@ -20,12 +20,13 @@ struct doctor_check {
     enum doctor_severity severity;
     const char *see; /* a page and section of the manual */
     const char *why;
-    const char *fix; /* with the actions of cb_advice.def; NULL: ctl_repair.h has it */
+    const char *fix; /* with the actions of cb_advice.def; NULL: it is computed */
 };
 
 struct doctor_finding {
     const struct doctor_check *check;
-    char subject[DOCTOR_LABEL_MAX]; /* "cluster", a member's name or a proxy's label */
+    enum doctor_severity severity;
+    char subject[DOCTOR_LABEL_MAX]; /* "cluster", a member, a proxy's label or a tube */
     char seen[CB_WAITS_TEXT_MAX + 3 * CB_ADDRESS_MAX];
     struct cb_buf fix;
 };

@@ -4,6 +4,11 @@
 #include <jansson.h>
 #include <time.h>
 
+#include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_diagnosis.h"
+
+#define TUBES_LISTED 20
+
 static const char *const severities[] = {
     [DOCTOR_NOTE] = "note", [DOCTOR_WARNING] = "warning", [DOCTOR_ERROR] = "error"};
 
@@ -57,6 +62,22 @@ static void print_proxy(FILE *out, const struct wire_proxy *p)
     print_shared(out, p->memory_bytes, p->memory_limit_bytes, p->certificate_expires_s);
 }
 
+/* Lists the tubes in trouble, and returns their number. Only lasting harm is also a finding. */
+static size_t print_tubes(FILE *out, const struct ctl_tubes *tubes)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < tubes->n; i++) {
+        if (ctl_diagnose(&tubes->rows[i]).concern == CTL_TROUBLE && n++ < TUBES_LISTED) {
+            struct cb_buf label = CB_BUF_NULL;
+            ctl_diagnosis_label(&label, &tubes->rows[i]);
+            fprintf(out, "tube %.*s: %.*s\n", CTL_TEXT(tubes->rows[i].name),
+                    CTL_TEXT(cb_buf_span(&label)));
+            cb_buf_fini(&label);
+        }
+    }
+    return n;
+}
+
 void doctor_print_text(const struct doctor_facts *f, const struct doctor_report *r, FILE *out)
 {
     for (unsigned i = 0; i < f->status.n; i++) {
@@ -70,14 +91,17 @@ void doctor_print_text(const struct doctor_facts *f, const struct doctor_report 
     } else if (f->n_proxies == 0) {
         fputs("no proxy was found; clients cannot connect until a coolbeans-proxy runs\n", out);
     }
+    size_t n_tubes = print_tubes(out, &f->tubes);
     for (size_t i = 0; i < r->n; i++) {
         const struct doctor_finding *x = &r->findings[i];
         struct cb_span fix = cb_buf_span(&x->fix);
-        fprintf(out, "\n%s: %s: %s\n  why: %s\n  fix: %.*s\n", severities[x->check->severity],
-                x->subject, x->seen, x->check->why, (int)fix.len, (const char *)fix.ptr);
+        fprintf(out, "\n%s: %s: %s\n  why: %s\n  fix: %.*s\n", severities[x->severity], x->subject,
+                x->seen, x->check->why, (int)fix.len, (const char *)fix.ptr);
         fprintf(out, "  see: %s\n", x->check->see);
     }
-    if (r->n == 0) {
+    if (n_tubes > 0) {
+        fprintf(out, "\nTubes in trouble: %zu; see 'coolbeans tubes --sort trouble'.\n", n_tubes);
+    } else if (r->n == 0) {
         fputs("\nNo problems were found.\n", out);
     }
 }
@@ -141,7 +165,7 @@ static void set_finding(json_t *o, const struct doctor_finding *x)
 {
     struct cb_span fix = cb_buf_span(&x->fix);
     set_text(o, "check", x->check->name);
-    set_text(o, "severity", severities[x->check->severity]);
+    set_text(o, "severity", severities[x->severity]);
     set_text(o, "subject", x->subject);
     set_text(o, "seen", x->seen);
     set_text(o, "why", x->check->why);

@@ -10,6 +10,7 @@
 #include "ctl/cmd/jobs/finished.h"
 #include "ctl/cmd/jobs/selection.h"
 #include "ctl/jobs/ctl_body.h"
+#include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
@@ -24,6 +25,42 @@ struct list_options {
 };
 
 /* ---- tubes ---- */
+
+#define TUBES_EXPLAINED 10
+
+static void explain_trouble(struct cb_buf *out, const struct ctl_tubes *t)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < t->n; i++) {
+        if (ctl_diagnose(&t->rows[i]).concern == CTL_TROUBLE && n++ < TUBES_EXPLAINED) {
+            cb_buf_printf(out, "\ntube %.*s: ", CTL_TEXT(t->rows[i].name));
+            ctl_diagnosis_label(out, &t->rows[i]);
+            cb_buf_append_str(out, "\n  ");
+            ctl_diagnosis_facts(out, &t->rows[i]);
+            cb_buf_append_str(out, "\n  ");
+            ctl_diagnosis_advice(out, &t->rows[i]);
+            cb_buf_append_str(out, "\n");
+        }
+    }
+    if (n > TUBES_EXPLAINED) {
+        cb_buf_printf(
+            out, "\n%zu tubes are in trouble; 'coolbeans policy show TUBE' explains each.\n", n);
+    }
+}
+
+/* A person gets the diagnosis. Scripts keep the columns from which it is made. */
+static void print_states(struct cb_buf *out, const struct ctl_tubes *tubes)
+{
+    struct cli_table table = {.align = "<>>>>><"};
+    cb_buf_append_str(&table.rows, CTL_TUBES_HEAD "STATE\n");
+    for (size_t i = 0; i < tubes->n; i++) {
+        ctl_tubes_append_cells(&table.rows, &tubes->rows[i]);
+        ctl_diagnosis_label(&table.rows, &tubes->rows[i]);
+        cb_buf_append_str(&table.rows, "\n");
+    }
+    cli_table_flush(&table, out);
+    explain_trouble(out, tubes);
+}
 
 static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
 {
@@ -51,7 +88,7 @@ static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
 static void note_blocked_groups(struct cli *cli, const struct ctl_tubes *tubes)
 {
     const struct wire_tube_row *t = ctl_tubes_longest_blocked(tubes);
-    if (t != NULL && !cli->json) {
+    if (t != NULL && !cli->json && !isatty(STDOUT_FILENO)) {
         cli_flush(cli);
         fprintf(stderr, "A group has been blocked for %s; see: coolbeans policy show '%.*s'\n",
                 ctl_text_time(t->groups.blocked_ms).text, CTL_TEXT(t->name));
@@ -102,7 +139,7 @@ static void print_tubes_json(struct cb_buf *out, const struct ctl_tubes *tubes)
     cb_buf_append_str(out, "{\"tubes\":[");
     for (size_t i = 0; i < tubes->n; i++) {
         cb_buf_append_str(out, i > 0 ? ",\n" : "\n");
-        cli_json_append(out, ctl_json_tube_of(tubes, &tubes->rows[i]));
+        ctl_json_append_tube(out, tubes, &tubes->rows[i]);
     }
     cb_buf_append_str(out, "]}\n");
 }
@@ -121,9 +158,10 @@ static enum cli_exit run_tubes(struct cli *cli)
     if (ok) {
         ctl_tubes_filter(&tubes, cli->operands[0] != NULL ? cli->operands[0] : "");
         ctl_tubes_sort(&tubes, (enum ctl_tube_order)order);
-        (cli->json     ? print_tubes_json
-         : o->activity ? print_activity
-                       : print_tubes)(&cli->out, &tubes);
+        (cli->json               ? print_tubes_json
+         : o->activity           ? print_activity
+         : isatty(STDOUT_FILENO) ? print_states
+                                 : print_tubes)(&cli->out, &tubes);
         note_blocked_groups(cli, &tubes);
     }
     ctl_tubes_fini(&tubes);
@@ -132,7 +170,7 @@ static enum cli_exit run_tubes(struct cli *cli)
 
 static const struct cb_option tubes_flags[] = {
     {CLI_OPTION(list_options, sort, "sort", STRING, "KEY"), .def = "name",
-     .help = "sort by name, jobs, age, buried, failed, retrying or runs"},
+     .help = "sort by name, jobs, age, buried, failed, retrying, runs or trouble"},
     {CLI_OPTION(list_options, activity, "activity", FLAG, NULL),
      .help = "show throughput, failure rate, and waiting and running times of the last 5 to 10 "
              "minutes"},
@@ -146,7 +184,8 @@ const struct cli_command cmd_tubes = {
     .most = 1,
     .summary = "list tubes and their job counts",
     .description = "Lists all tubes, or those with TEXT in their name. OLDEST is the age of the "
-                   "oldest ready job, without its delay. THROTTLED names the policy key that holds "
+                   "oldest ready job, without its delay. On a terminal, STATE shows why jobs wait. "
+                   "In a pipe, THROTTLED names the policy key that holds "
                    "its jobs back. FAILED counts buried jobs and dead letters, and RETRYING the "
                    "jobs that are delayed after a failed attempt.",
     .examples = "coolbeans tubes --sort failed\n"
@@ -431,13 +470,21 @@ const struct cli_command cmd_jobs = {
 
 /* ---- show ---- */
 
+struct shown_job {
+    struct ctl_job *job;
+    struct cb_buf waits;
+};
+
 /* Only the leader knows the holder and the time of a failure. `show` must also work where only a
  * proxy can be reached. */
 static void find_holder(struct ctl_queue *nodes, void *data)
 {
-    struct ctl_job *job = data;
+    struct shown_job *shown = data;
+    struct ctl_job *job = shown->job;
     if (!ctl_queue_holder(nodes, job)) {
         job->row.holder = job->row.holder_proxy = CB_SPAN_NULL;
+    } else {
+        ctl_queue_explain(nodes, job, &shown->waits);
     }
 }
 
@@ -479,7 +526,7 @@ static void print_failures(struct cb_buf *out, const struct wire_job_row *j)
     }
 }
 
-static void print_fields(struct cb_buf *out, const struct ctl_job *job)
+static void print_fields(struct cb_buf *out, const struct ctl_job *job, struct cb_span waits)
 {
     const struct wire_job_row *j = &job->row;
     cb_buf_printf(out, "id        %" PRIu64 "\ntube      %s\nstate     %s", j->id, job->tube,
@@ -488,6 +535,9 @@ static void print_fields(struct cb_buf *out, const struct ctl_job *job)
         cb_buf_printf(out, ", %s left", ctl_text_time(j->left_ms).text);
     }
     cb_buf_append_str(out, "\n");
+    if (waits.len > 0) {
+        cb_buf_printf(out, "waits     %.*s\n", CTL_TEXT(waits));
+    }
     print_holder(out, j);
     if (j->group.len > 0) {
         cb_buf_append_str(out, "group     ");
@@ -524,7 +574,8 @@ static enum cli_exit run_show(struct cli *cli)
         /* The history needs no quorum. */
         return finished_show(cli, q, id, o->raw) ? CLI_DONE : CLI_FAILED;
     }
-    bool reaches_nodes = !o->raw && ctl_queue_try_leader(q, find_holder, &job);
+    struct shown_job shown = {.job = &job};
+    bool reaches_nodes = !o->raw && ctl_queue_try_leader(q, find_holder, &shown);
     if (!o->raw && !reaches_nodes && q->targets->n > 0) {
         fputs("Note: cannot reach the leader, which knows the group, holder and error texts.\n",
               stderr);
@@ -534,6 +585,7 @@ static enum cli_exit run_show(struct cli *cli)
     } else if (cli->json) {
         json_t *object = ctl_json_job(&job.row);
         ctl_json_set(object, "tube", json_string(job.tube));
+        ctl_json_set(object, "wait_reason", ctl_json_any_text(cb_buf_span(&shown.waits)));
         if (job.row.group.len > 0) {
             ctl_json_set(object, "group_status", ctl_group_json(&job.group));
         }
@@ -542,13 +594,14 @@ static enum cli_exit run_show(struct cli *cli)
         }
         cli_print_json(cli, object);
     } else {
-        print_fields(&cli->out, &job);
+        print_fields(&cli->out, &job, cb_buf_span(&shown.waits));
         if (reaches_nodes) {
             finished_add_timeline(cli, q, &job.row, NULL);
         }
         ctl_text_escape_lines(&cli->out, job.row.body);
         cb_buf_append_str(&cli->out, "\n");
     }
+    cb_buf_fini(&shown.waits);
     return CLI_DONE;
 }
 
@@ -563,10 +616,11 @@ const struct cli_command cmd_show = {
     .least = 1,
     .most = 1,
     .summary = "show one job with its body",
-    .description = "Shows a job's state, history, failures and complete body. If the nodes can be "
-                   "reached, it also shows its group, its holder and its error texts. In a tube "
-                   "with the policy "
-                   "'keep', it shows each attempt, also after the job has finished.",
+    .description =
+        "Shows a job's state, history, failures and complete body. If the nodes can be "
+        "reached, it also shows why it waits, its group, its holder and its error texts. In a tube "
+        "with the policy "
+        "'keep', it shows each attempt, also after the job has finished.",
     .examples = "coolbeans show 17\n"
                 "coolbeans show 17 --raw > body.bin",
     .effect = CLI_READS,

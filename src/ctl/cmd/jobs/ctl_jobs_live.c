@@ -10,6 +10,7 @@
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_rpc.h"
+#include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
 
@@ -65,6 +66,26 @@ compare(const struct ctl_tubes *before, const struct ctl_tubes *now, double seco
     return moves;
 }
 
+/* The state takes the place of two counts, so that it fits 80 columns. */
+#define TERMINAL_HEAD "TUBE\tREADY\tRESERVED\tOLDEST\t  PUT/S\tDELETE/S\tSTATE\n"
+
+static void append_for_terminal(struct cb_buf *row, const struct movement *move)
+{
+    const struct wire_tube_row *t = move->tube;
+    const struct ctl_time oldest = ctl_text_time(t->oldest_ready_ms);
+    int64_t growth = ctl_diagnose(t).state == CTL_TUBE_BEHIND ? ctl_diagnosis_growth(t) : 0;
+    cb_buf_printf(row, "%.*s\t%" PRIu64 "\t%" PRIu64 "\t%s\t%.1f\t%.1f\t", CTL_TEXT(t->name),
+                  t->ready, t->reserved, t->ready > 0 ? oldest.text : "-", move->puts,
+                  move->deletes);
+    ctl_diagnosis_label(row, t);
+    if (growth > 0) {
+        cb_buf_printf(row, ", +%" PRId64 "/min", growth);
+    } else if (growth < 0) {
+        cb_buf_printf(row, ", %s left", ctl_text_time(ctl_diagnosis_drain_ms(t)).text);
+    }
+    cb_buf_append_str(row, "\n");
+}
+
 static void print_top(struct cli *cli, const struct ctl_tubes *now, const struct movement *moves)
 {
     struct winsize size;
@@ -75,7 +96,8 @@ static void print_top(struct cli *cli, const struct ctl_tubes *now, const struct
         cb_buf_append_str(&cli->out, CLEAR_SCREEN);
     }
     const struct wire_tube_row all = ctl_tubes_total(now);
-    struct cli_table table = {.align = "<>"};
+    bool is_terminal = isatty(STDOUT_FILENO);
+    struct cli_table table = {.align = is_terminal ? "<>>>>><" : "<>"};
     cb_buf_printf(&cli->out,
                   "%zu tube%s: %" PRIu64 " ready, %" PRIu64 " reserved, %" PRIu64
                   " delayed, %" PRIu64 " buried",
@@ -86,8 +108,13 @@ static void print_top(struct cli *cli, const struct ctl_tubes *now, const struct
                       ctl_tube_failed(&all), all.retrying);
     }
     cb_buf_append_str(&cli->out, "\n\n");
-    cb_buf_append_str(&table.rows, CTL_TUBES_HEAD "    PUT/S\t DELETE/S\n");
+    cb_buf_append_str(&table.rows,
+                      is_terminal ? TERMINAL_HEAD : CTL_TUBES_HEAD "    PUT/S\t DELETE/S\n");
     for (size_t i = 0; i < n; i++) {
+        if (is_terminal) {
+            append_for_terminal(&table.rows, &moves[i]);
+            continue;
+        }
         ctl_tubes_append_cells(&table.rows, moves[i].tube);
         cb_buf_printf(&table.rows, "%.1f\t%.1f%s\n", moves[i].puts, moves[i].deletes,
                       moves[i].tube->pause_left_ms > 0 ? "\tpaused" : "");

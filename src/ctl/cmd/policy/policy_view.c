@@ -6,6 +6,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_advice.h"
 #include "ctl/client/ctl_policy_text.h"
+#include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
@@ -129,45 +130,28 @@ const struct cli_command cmd_policy_export = {
 
 /* ---- show ---- */
 
-/* Returns one word for why the tube's ready jobs are not handed out, or "" if it has none. */
-static const char *wait_reason(const struct wire_tube_row *t)
+static void print_line(struct cb_buf *out,
+                       const char *title,
+                       void (*describe)(struct cb_buf *out, const struct wire_tube_row *t),
+                       const struct wire_tube_row *t)
 {
-    if (t->ready == 0) {
-        return "";
+    struct cb_buf text = CB_BUF_NULL;
+    describe(&text, t);
+    if (cb_buf_len(&text) > 0) {
+        cb_buf_printf(out, "%s: %.*s\n", title, CTL_TEXT(cb_buf_span(&text)));
     }
-    if (t->pause_left_ms > 0) {
-        return "paused";
-    }
-    if (t->throttle != CB_THROTTLE_NONE) {
-        return ctl_policy_throttle_name(t->throttle);
-    }
-    /* A worker with several tubes may watch only one at a time. */
-    return t->watching == 0 && t->activity.runs == 0 ? "unwatched" : "busy";
+    cb_buf_fini(&text);
 }
 
 static void print_state(struct cb_buf *out, const struct wire_tube_row *t)
 {
-    static const struct {
-        const char *reason, *text;
-    } texts[] = {
-        {"paused", "the tube is paused"},
-        {"concurrency", "workers hold as many jobs as concurrency allows"},
-        {"rate", "the tube has reached its rate"},
-        {"expire", "expired jobs are being removed"},
-        {"group", "their groups are blocked or at their limit"},
-        {"unwatched", "no worker watches the tube"},
-        {"busy", "no worker is waiting for a job of this tube"},
-        {"policy", "a policy holds them back"},
-    };
     cb_buf_printf(out,
                   "\nJobs: %" PRIu64 " ready, %" PRIu64 " reserved, %" PRIu64 " delayed, %" PRIu64
                   " buried.\n",
                   t->ready, t->reserved, t->delayed, t->buried);
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        if (strcmp(texts[i].reason, wait_reason(t)) == 0) {
-            cb_buf_printf(out, "Ready jobs wait because %s.\n", texts[i].text);
-        }
-    }
+    print_line(out, "State", ctl_diagnosis_label, t);
+    print_line(out, "Why", ctl_diagnosis_facts, t);
+    print_line(out, "Next", ctl_diagnosis_advice, t);
 }
 
 static void print_keys(struct cb_buf *out, const struct ctl_policies *all, struct cb_span tube)
@@ -203,7 +187,7 @@ static json_t *json_of(const struct ctl_policies *all, const struct wire_tube_ro
     ctl_json_set(object, "tube", ctl_json_tube(t));
     ctl_json_set(object, "policy", ctl_json_tube_policy(all, t->name));
     ctl_json_set(object, "counts", ctl_json_tube_counts(all, t->name));
-    ctl_json_set(object, "waits", t->ready > 0 ? json_string(wait_reason(t)) : json_null());
+    ctl_json_set(object, "waits", json_pack("s?", ctl_diagnosis_waits(t)));
     return object;
 }
 

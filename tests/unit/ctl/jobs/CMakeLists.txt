@@ -1,4 +1,5 @@
 cb_test(test_ctl_body SOURCES test_ctl_body.c LINK ctl_jobs)
+cb_test(test_ctl_diagnosis SOURCES test_ctl_diagnosis.c LINK nd_jobs ctl_jobs cb_test_jsm)
 cb_test(test_ctl_filter SOURCES test_ctl_filter.c LINK ctl_jobs)
 cb_test(test_ctl_payload SOURCES test_ctl_payload.c LINK ctl_jobs)
 cb_test(test_history_merge SOURCES test_history_merge.c LINK ctl_jobs)

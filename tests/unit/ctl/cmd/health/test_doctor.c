@@ -163,6 +163,28 @@ static void a_group_is_reported_once_it_stays_blocked(void **state)
     expect("cluster group_blocked");
 }
 
+static void stuck_tubes_are_warnings_only_on_request(CB_UNUSED void **state)
+{
+    struct wire_tube_row rows[] = {
+        {.name = cb_span_str("a"), .flow.is_full = true},
+        {.name = cb_span_str("b"), .flow.suspect.role = WIRE_SUSPECT_LOOPS},
+        {.name = cb_span_str("c"), .ready = 1, .open_ms = 900000},
+        {.name = cb_span_str("d"), .ready = 1, .open_ms = 899999},
+    };
+    healthy(3);
+    for (int warns = 0; warns < 2; warns++) {
+        struct doctor_report r;
+        facts.tubes = (struct ctl_tubes){.rows = rows, .n = 4, .tracks_flow = true};
+        facts.warns_of_tubes = warns;
+        doctor_judge(&facts, &r);
+        assert_int_equal(r.findings[0].severity, warns ? DOCTOR_WARNING : DOCTOR_NOTE);
+        doctor_report_fini(&r);
+        expect("a tube_full, b tube_looping, c tube_without_workers");
+    }
+    facts.warns_of_tubes = true;
+    expect("cluster tubes_unchecked");
+}
+
 static void faults_of_members(void **state)
 {
     (void)state;
@@ -553,6 +575,7 @@ int main(void)
         cmocka_unit_test(a_full_cluster_names_the_tube_with_most_bytes),
         cmocka_unit_test(findings_about_policies_end_with_their_cause),
         cmocka_unit_test(a_group_is_reported_once_it_stays_blocked),
+        cmocka_unit_test(stuck_tubes_are_warnings_only_on_request),
         cmocka_unit_test(faults_of_members),
         cmocka_unit_test(resources_on_both_sides_of_their_bounds),
         cmocka_unit_test(faults_of_proxies),
