@@ -138,13 +138,13 @@ def throttling(page, worker, tool):
     jobs = [worker.put(b"held"), worker.put(b"waiting")]
     page.find("#filter").send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.BACKSPACE)
     open_tube(page, "mail")
-    page.sees("#waiting", "no worker watches")
+    page.sees("#waiting", "No worker")
     equal(page.texts("#policy li"), ["max-attempts=1", "dead-letter=failed", "concurrency=1"], "the policy")
     equal(page.find("#policy li").get_attribute("title"), "Set for mail*", "the pattern")
     worker.watch_only(["mail"])
     worker.reserve()
-    page.sees("#waiting", "limit of concurrency=1")
-    page.sees("#tube-rows small", "throttled")
+    page.sees("#waiting", "concurrency")
+    page.sees("#tube-rows small", "limited")
     page.sees("#policy-actions", "mail: throttled 1")
     facts = open_first_job(page, jobs[0])
     equal((facts["Held by client"], facts["Through proxy"]),
@@ -255,7 +255,8 @@ def failing_over(page, client, cluster):
     page.sees("#members li", f"{cluster.leader()} leads")
     page.sees("#verdict", "Survives no failure")
     cluster.kill(cluster.leader())
-    page.sees("#trouble", "No leader replies")
+    page.sees("#trouble", "quorum")
+    equal(page.texts("#members span").count("down"), 2, "the members that are down")
     check(page.value("window.sameLoad"), "the page was loaded again")
 
 
@@ -297,6 +298,26 @@ def running_early(page, client, url):
     client.delete(job)
 
 
+def looping(page, client, url):
+    client.use("loop")
+    job = client.put(b"poison")
+    for _ in range(13):
+        client.release(client.reserve_job(job)[0])
+    client.use("coolbeans.errors")
+    client.pause_tube("default", 0)  # logs the change of the tube
+    page.get(url)
+    page.sees('#troubles [data-key="loop"] small', "looping")
+    check("coolbeans.errors" not in page.texts("#tube-rows a"), "the tube for error texts is listed")
+    page.screen(360, 740)
+    check_fits(page)
+    page.screen(1280, 720)
+    page.value("""document.querySelector('#troubles [data-key="loop"] > a').click()""")
+    page.sees("#job-waits", " 13 ")
+    page.sees("#job-rows small", "13×")
+    page.press(Keys.ESCAPE)
+    client.delete(job)
+
+
 def namespaces(page, tool, url):
     for cap in "1", "none":
         tool("namespace", "set", "retired", f"max-jobs={cap}")
@@ -318,7 +339,7 @@ def unblocking(page, client, tool, url):
     page.get(f"{url}#ledger")
     page.sees("#group-rows .text", NASTY_SHOWN)
     page.sees("#tube-rows small", "blocked")
-    page.sees("#waiting", "groups are blocked")
+    page.sees("#waiting", f"job {blocker}")
     page.screen(360, 740)
     check_fits(page)
     page.screen(1280, 720)
@@ -363,6 +384,7 @@ def dashboard(options):
             with cluster.client() as worker:
                 outdated_dialogs(page, worker, tool)
                 running_early(page, worker, url)
+                looping(page, worker, url)
             namespaces(page, tool, url)
             failing_over(page, client, cluster)
 

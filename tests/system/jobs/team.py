@@ -58,7 +58,7 @@ def a_reader_finds_the_job(page, url, job):
     page.sees("#account", f"{READER} read-only")
     page.sees("#totals .failed", "2")
     equal(page.texts("#totals :is(.retrying, .due, .scheduled) span"), ["1", "0", "0"], "the other totals")
-    equal(page.texts("#tube-rows [data-key=failed] td"), ["failed", "0", "0", "2"], "ready, retrying and failed")
+    equal(page.texts("#tube-rows [data-key=failed] td + td"), ["0", "2", "–"], "ready, failed and oldest")
     equal(page.texts("#totals .retrying .top"), ["2"], "a graph from before the login")
     check_fits(page)
     for tab, selector, text in (("retrying", "#failure-job-rows p", "hooks · 1 attempt · released"),

@@ -93,7 +93,7 @@ VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE
 TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
           "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job",
-          "unfinished", "retry-count", "retry", "bury-count", "bury", "take", "pause-group"}
+          "outage", "unfinished", "retry-count", "retry", "bury-count", "bury", "take", "pause-group"}
 OUTSIDE = f"{SECRET}-letters"  # the operator's dead-letter tube
 TAILS_MAX = 32  # JOBS_READERS_MAX
 

@@ -38,6 +38,12 @@ static json_t *get_overview(struct ctl_queue *q, const struct dashboard_args *a)
     return answer;
 }
 
+/* Explains an overview that has just failed. */
+static json_t *get_outage(CB_UNUSED struct ctl_queue *q, const struct dashboard_args *a)
+{
+    return json_pack("{s:O?}", "outage", a->overview->outage);
+}
+
 static json_t *get_policy(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_policies policies = {0};
@@ -171,6 +177,7 @@ static const struct route {
     bool spares_planned;
 } routes[] = {
     {"GET", "overview", get_overview, .needs_tube = false},
+    {"GET", "outage", get_outage, .needs_tube = false},
     {"GET", "jobs", dashboard_get_jobs, .needs_tube = true},
     {"GET", "unfinished", dashboard_get_unfinished, .needs_tube = true},
     {"GET", "job", dashboard_get_job, .needs_tube = false},

@@ -141,6 +141,15 @@ static json_t *with_preview(json_t *job, struct cb_span body, uint64_t size)
     return job;
 }
 
+/* `failure` is null for a job that is ready or running again, however often it has failed. */
+static json_t *job_json(const struct wire_job_row *job, size_t body_bytes)
+{
+    json_t *object = ctl_json_job_start(job, body_bytes);
+    ctl_json_set(object, "cause",
+                 json_pack("s?", job->reserves > 0 ? ctl_failure_of(job).cause : NULL));
+    return object;
+}
+
 struct listing {
     const struct dashboard_args *args;
     json_t *jobs;
@@ -149,8 +158,8 @@ struct listing {
 static void add_job(void *data, const struct wire_job_row *job)
 {
     const struct listing *l = data;
-    json_array_append_new(
-        l->jobs, with_preview(ctl_json_job_start(job, PREVIEW_BYTES), job->body, job->size));
+    json_array_append_new(l->jobs,
+                          with_preview(job_json(job, PREVIEW_BYTES), job->body, job->size));
 }
 
 static void add_failure(void *data, const struct wire_job_row *job)
@@ -296,13 +305,15 @@ uint64_t dashboard_job_fingerprint(const struct wire_job_row *job)
     return (cb_hash_seeded(job->body.ptr, job->body.len, job->revision) >> 12) + 1;
 }
 
-static json_t *existing_json(struct ctl_job *job, const struct wire_record *r)
+static json_t *existing_json(struct ctl_queue *q, struct ctl_job *job, const struct wire_record *r)
 {
     uint64_t fingerprint = dashboard_job_fingerprint(&job->row);
     job->row.body.len = cb_min(job->row.size, BODY_BYTES);
-    json_t *answer =
-        with_body(ctl_json_job_start(&job->row, BODY_BYTES), job->row.body, job->row.size);
+    json_t *answer = with_body(job_json(&job->row, BODY_BYTES), job->row.body, job->row.size);
     ctl_json_set(answer, "tube", json_string(job->tube));
+    struct cb_buf waits = CB_BUF_NULL;
+    ctl_queue_explain(q, job, &waits);
+    ctl_json_set(answer, "wait_reason", ctl_json_take_text(&waits));
     ctl_json_set(answer, "fingerprint", json_integer((json_int_t)fingerprint));
     if (job->row.group.len > 0) {
         ctl_json_set(answer, "group_status", ctl_group_json(&job->group));
@@ -328,7 +339,7 @@ json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a)
         return NULL;
     }
     cb_buf_clear(q->error);
-    json_t *answer = exists ? existing_json(&job, r)
+    json_t *answer = exists ? existing_json(q, &job, r)
                             : with_body(ctl_record_json(r, BODY_BYTES), r->body, r->size);
     if (r != NULL) {
         ctl_json_set(answer, "may_lack_steps",

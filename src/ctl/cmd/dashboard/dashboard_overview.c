@@ -1,21 +1,28 @@
 #include "ctl/cmd/dashboard/dashboard_overview.h"
 
+#include <inttypes.h>
+
 #include "common/base/cb_math.h"
-#include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
+#include "common/base/cb_step.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_installed.h"
+#include "ctl/client/ctl_repair.h"
+#include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_json.h"
 
 #define TUBES_SHOWN 50
+#define CONCERNS_SHOWN 12
 #define SAMPLE_NS (30 * CB_NS_PER_S) /* limits the time between two samples */
 /* A reading is reused for this multiple of its duration, which limits the leader's work. */
 #define REUSE_FACTOR 40
 #define REUSE_MIN_NS (500 * CB_NS_PER_MS)
 #define REUSE_MAX_NS (10 * CB_NS_PER_S)
 
-static const char *const graphed_totals[] = {"failed",        "retrying",      "failures_per_hour",
-                                             "runs_per_hour", "due",           "reserved",
-                                             "scheduled",     "oldest_due_ms", NULL};
+static const char *const graphed_totals[] = {
+    "failed",       "retrying",         "failures_per_hour", "runs_per_hour",
+    "due",          "reserved",         "scheduled",         "oldest_due_ms",
+    "runs_per_min", "finished_per_min", "failures_per_min",  NULL};
 
 static uint64_t now_ns(void)
 {
@@ -24,7 +31,7 @@ static uint64_t now_ns(void)
 
 /* ---- reading the cluster ---- */
 
-static json_t *cluster_of(const struct wire_status *s)
+static json_t *cluster_of(const struct wire_status *s, const char *proxy)
 {
     if (s == NULL || !s->serving) {
         return json_null();
@@ -38,8 +45,40 @@ static json_t *cluster_of(const struct wire_status *s)
         ctl_json_set(member, "trouble", ctl_json_text(m->trouble));
         json_array_append_new(members, member);
     }
-    return json_pack("{s:o,s:i,s:b,s:o}", "members", members, "survives", (int)s->survives,
-                     "puts_refused", s->puts_refused, "problem", ctl_json_text(s->problem));
+    /* Only a certificate has the name that the operator chose. */
+    const char *name = ctl_installed_cluster();
+    return json_pack("{s:o,s:i,s:b,s:o,s:o,s:s?}", "members", members, "survives", (int)s->survives,
+                     "puts_refused", s->puts_refused, "problem", ctl_json_text(s->problem), "name",
+                     name != NULL ? json_string(name)
+                                  : json_sprintf("cluster %08" PRIx64, s->cluster >> 32),
+                     "proxy",
+                     proxy[0] != '\0'   ? proxy
+                     : s->n_proxies > 0 ? s->proxies[0].address
+                                        : NULL);
+}
+
+/* Returns NULL if there is a leader. */
+static json_t *outage_of(const struct ctl_leader *leader)
+{
+    struct ctl_status s;
+    struct cb_buf advice = CB_BUF_NULL;
+    ctl_leader_ask_members(leader, &s);
+    if (ctl_status_leader(&s) != NULL) {
+        return NULL;
+    }
+    json_t *members = json_array();
+    for (const struct ctl_member *m = s.members; m < s.members + s.n; m++) {
+        json_array_append_new(members, json_pack("{s:s,s:s,s:b}", "name",
+                                                 m->name[0] != '\0' ? m->name : m->grpc, "role",
+                                                 ctl_status_role(m), "alive", m->alive));
+    }
+    ctl_repair_describe_outage(&s, &advice);
+    return json_pack("{s:o,s:o}", "members", members, "advice", ctl_json_take_text(&advice));
+}
+
+static uint64_t finished_of(const struct wire_tube_row *row)
+{
+    return cb_excess(row->flow.runs, row->flow.failures);
 }
 
 /* The page counts a dead letter as failed and not as ready, and a retry not as delayed. */
@@ -48,16 +87,26 @@ static json_t *tube_json(const struct wire_tube_row *row)
     json_t *tube = ctl_json_tube(row);
     ctl_json_set_number(tube, "due", cb_excess(row->ready, row->dead_letters));
     ctl_json_set_number(tube, "scheduled", cb_excess(row->delayed, row->retrying));
+    ctl_json_set_number(tube, "runs_per_min", row->flow.runs);
+    ctl_json_set_number(tube, "finished_per_min", finished_of(row));
+    ctl_json_set_number(tube, "failures_per_min", row->flow.failures);
+    struct cb_buf text = CB_BUF_NULL;
+    ctl_diagnosis_label(&text, row);
+    ctl_json_set(tube, "label", ctl_json_take_text(&text));
+    ctl_diagnosis_facts(&text, row);
+    ctl_json_set(tube, "facts", ctl_json_take_text(&text));
     return tube;
 }
 
 static json_t *total_json(const struct ctl_tubes *tubes)
 {
-    const struct wire_tube_row sums = ctl_tubes_total(tubes);
+    struct wire_tube_row sums = ctl_tubes_total(tubes);
     uint64_t oldest_ms = 0;
     for (size_t i = 0; i < tubes->n; i++) {
         const struct wire_tube_row *t = &tubes->rows[i];
         oldest_ms = cb_max(oldest_ms, t->ready > t->dead_letters ? t->oldest_ready_ms : 0);
+        sums.flow.runs += t->flow.runs;
+        sums.flow.failures += t->flow.failures;
     }
     json_t *total = tube_json(&sums);
     ctl_json_set_number(total, "failed", ctl_tube_failed(&sums) + sums.failed_outside);
@@ -72,9 +121,15 @@ static bool read_cluster(struct dashboard_overview *o)
     if (!ctl_queue_tubes(o->queue, NULL, &o->tubes)) {
         return false;
     }
+    /* An older leader has only the average of a longer period. */
+    for (size_t i = 0; !o->tubes.tracks_flow && i < o->tubes.n; i++) {
+        struct wire_tube_row *t = &o->tubes.rows[i];
+        t->flow.runs = (uint32_t)((ctl_tube_per_hour(t, t->activity.runs) + 30) / 60);
+        t->flow.failures = (uint32_t)((ctl_tube_per_hour(t, t->activity.failures) + 30) / 60);
+    }
     json_decref(o->cluster);
     json_decref(o->total);
-    o->cluster = cluster_of(ctl_leader_status(o->queue->leader));
+    o->cluster = cluster_of(ctl_leader_status(o->queue->leader), o->queue->targets->proxy);
     o->total = total_json(&o->tubes);
     return true;
 }
@@ -83,12 +138,17 @@ static void record(struct dashboard_overview *o)
 {
     dashboard_history_begin(&o->of_totals, o->read_ns / CB_NS_PER_S);
     dashboard_history_begin(&o->of_tubes, o->read_ns / CB_NS_PER_S);
+    dashboard_history_begin(&o->of_finished, o->read_ns / CB_NS_PER_S);
+    dashboard_history_begin(&o->of_failures, o->read_ns / CB_NS_PER_S);
     for (const char *const *key = graphed_totals; *key != NULL; key++) {
         json_int_t value = json_integer_value(json_object_get(o->total, *key));
         dashboard_history_add(&o->of_totals, cb_span_str(*key), (uint64_t)value);
     }
     for (size_t i = 0; i < o->tubes.n; i++) {
-        dashboard_history_add(&o->of_tubes, o->tubes.rows[i].name, o->tubes.rows[i].ready);
+        const struct wire_tube_row *t = &o->tubes.rows[i];
+        dashboard_history_add(&o->of_tubes, t->name, t->ready);
+        dashboard_history_add(&o->of_finished, t->name, finished_of(t));
+        dashboard_history_add(&o->of_failures, t->name, t->flow.failures);
     }
 }
 
@@ -103,6 +163,8 @@ static void refresh(struct dashboard_overview *o)
     bool ok = read_cluster(o);
     cb_buf_fini(&o->error);
     o->error = ok ? o->error : cb_buf_take(o->queue->error);
+    json_decref(o->outage);
+    o->outage = ok ? NULL : outage_of(o->queue->leader);
     o->read_ns = now_ns();
     o->took_ns = ok ? o->read_ns - began_ns : 0;
     /* One slow reading is a failover; two are a large cluster. */
@@ -126,20 +188,44 @@ uint64_t dashboard_overview_tick(struct dashboard_overview *o)
 
 /* ---- one page's part ---- */
 
-static json_t *history_json(const struct dashboard_overview *o, const struct ctl_tubes *shown)
+static json_t *
+history_json(const struct dashboard_overview *o, const struct wire_tube_row *const *shown, size_t n)
 {
     json_t *totals = json_object();
     json_t *tubes = json_object();
     for (const char *const *key = graphed_totals; *key != NULL; key++) {
         ctl_json_set(totals, *key, dashboard_history_json(&o->of_totals, cb_span_str(*key)));
     }
-    for (size_t i = 0; i < shown->n; i++) {
-        struct cb_span name = shown->rows[i].name;
+    for (size_t i = 0; i < n; i++) {
+        struct cb_span name = shown[i]->name;
         json_object_setn_new(tubes, (const char *)name.ptr, name.len,
                              dashboard_history_json(&o->of_tubes, name));
     }
     return json_pack("{s:i,s:o,s:o}", "step_ms", DASHBOARD_HISTORY_STEP_S * 1000, "total", totals,
                      "tubes", tubes);
+}
+
+/* Workers use the tube for error texts, but no job stays in it. */
+static bool is_listed(const struct wire_tube_row *t, const void *filter)
+{
+    return memmem(t->name.ptr, t->name.len, filter, strlen(filter)) != NULL &&
+           (ctl_tube_jobs(t) > 0 ||
+            !cb_span_eq(cb_namespace_strip(cb_namespace_of(t->name), t->name),
+                        cb_span_str(CB_ERRORS_TUBE)));
+}
+
+static bool is_of_concern(const struct wire_tube_row *t, CB_UNUSED const void *data)
+{
+    return ctl_diagnose(t).concern != CTL_NORMAL;
+}
+
+static json_t *rows_json(const struct wire_tube_row *const *rows, size_t n)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < n; i++) {
+        json_array_append_new(list, tube_json(rows[i]));
+    }
+    return list;
 }
 
 json_t *dashboard_overview_json(struct dashboard_overview *o,
@@ -153,24 +239,29 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
         return NULL;
     }
     const struct wire_tube_row *chosen = ctl_tubes_find(&o->tubes, cb_span_str(query->tube));
-    struct ctl_tubes shown = {.rows = cb_memdup(o->tubes.rows, o->tubes.n * sizeof(*o->tubes.rows)),
-                              .n = o->tubes.n};
-    json_t *rows = json_array();
-    json_t *answer =
-        json_pack("{s:o,s:O,s:O}", "tubes", rows, "total", o->total, "cluster", o->cluster);
+    const struct wire_tube_row *rows[TUBES_SHOWN];
+    json_t *answer = json_pack("{s:O,s:O}", "total", o->total, "cluster", o->cluster);
     ctl_json_set(answer, "chosen", chosen != NULL ? tube_json(chosen) : json_null());
     ctl_json_set(answer, "tracks_failures", json_boolean(o->tubes.tracks_failures));
     ctl_json_set_number(answer, "read_ms", o->read_ns / CB_NS_PER_MS);
-    ctl_tubes_filter(&shown, query->filter);
-    ctl_tubes_sort(&shown, query->order == CTL_BY_FAILED ? CTL_BY_FAILED_ANYWHERE : query->order);
-    ctl_json_set_number(answer, "matches", shown.n);
-    shown.n = cb_min(shown.n, TUBES_SHOWN);
-    for (size_t i = 0; i < shown.n; i++) {
-        json_array_append_new(rows, tube_json(&shown.rows[i]));
-    }
+    size_t n =
+        ctl_tubes_first(&o->tubes, CTL_BY_CONCERN, is_of_concern, NULL, rows, CONCERNS_SHOWN);
+    ctl_json_set(answer, "concerns", rows_json(rows, cb_min(n, CONCERNS_SHOWN)));
+    ctl_json_set_number(answer, "more_concerns", cb_excess(n, CONCERNS_SHOWN));
+    n = ctl_tubes_first(&o->tubes,
+                        query->order == CTL_BY_FAILED ? CTL_BY_FAILED_ANYWHERE : query->order,
+                        is_listed, query->filter, rows, TUBES_SHOWN);
+    ctl_json_set(answer, "tubes", rows_json(rows, cb_min(n, TUBES_SHOWN)));
+    ctl_json_set_number(answer, "matches", n);
     if (query->wants_history && o->is_shared) {
-        ctl_json_set(answer, "history", history_json(o, &shown));
+        ctl_json_set(answer, "history", history_json(o, rows, cb_min(n, TUBES_SHOWN)));
     }
-    ctl_tubes_fini(&shown);
+    if (chosen != NULL && o->is_shared) {
+        ctl_json_set(answer, "chosen_history",
+                     json_pack("{s:o,s:o}", "finished_per_min",
+                               dashboard_history_json(&o->of_finished, chosen->name),
+                               "failures_per_min",
+                               dashboard_history_json(&o->of_failures, chosen->name)));
+    }
     return answer;
 }

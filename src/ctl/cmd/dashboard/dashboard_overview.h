@@ -16,9 +16,10 @@ struct dashboard_overview {
     bool is_shared; /* otherwise each request reads the cluster, and there is no history */
     struct ctl_tubes tubes;
     json_t *cluster, *total;
+    json_t *outage;      /* the members' own replies, if the last reading found no leader */
     struct cb_buf error; /* of the last reading */
     uint64_t read_ns, took_ns, valid_until_ns;
-    struct dashboard_history of_totals, of_tubes;
+    struct dashboard_history of_totals, of_tubes, of_finished, of_failures;
 };
 
 struct dashboard_overview_query {

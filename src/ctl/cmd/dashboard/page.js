@@ -16,12 +16,14 @@ import { openJob } from "./page_job.js";
 import { linkTo, readAddress, selectors } from "./page_links.js";
 import { api, nextRefresh, refresh, view } from "./page_state.js";
 import activityView from "./view_activity.js";
+import attentionView from "./view_attention.js";
 import failuresView from "./view_failures.js";
 import finishedView from "./view_finished.js";
 import groupsView from "./view_groups.js";
-import headerView, { drawVerdict } from "./view_header.js";
+import headerView, { drawOutage } from "./view_header.js";
 import kindsView from "./view_kinds.js";
 import namespacesView from "./view_namespaces.js";
+import runsView from "./view_runs.js";
 import schedulesView from "./view_schedules.js";
 import totalsView from "./view_totals.js";
 import tubeView from "./view_tube.js";
@@ -29,8 +31,8 @@ import tubesView from "./view_tubes.js";
 import workersView from "./view_workers.js";
 
 const VIEWS = [
-  headerView, totalsView, tubesView, tubeView, groupsView, kindsView, failuresView, finishedView, activityView, workersView,
-  namespacesView, schedulesView,
+  headerView, attentionView, totalsView, runsView, tubesView, tubeView, groupsView, kindsView, failuresView, finishedView,
+  activityView, workersView, namespacesView, schedulesView,
 ];
 
 const REFRESH_MS = 1000;
@@ -65,7 +67,7 @@ async function keepLoading() {
       took = performance.now() - began;
       document.body.classList.remove("stale");
     } catch (error) {
-      drawVerdict("bad", "No answer", [error.message]);
+      drawOutage(error, await api("GET", "outage").catch(() => ({})));
       document.body.classList.add("stale");
     }
     // One slow answer is a failover; two are a large cluster.

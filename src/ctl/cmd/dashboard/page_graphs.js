@@ -3,7 +3,8 @@
 import { $, setText } from "./page_draw.js";
 import { time } from "./page_text.js";
 
-const SAMPLES = 120; // points of a graph
+const SAMPLES = 900; // points of the large graph
+const SMALL_SAMPLES = 120;
 const HISTORY_MS = 30000; // between two loads of the server's history
 const SAMPLE_MS = 500; // the least time between two points
 
@@ -24,19 +25,19 @@ export function remember({ total, tubes, chosen, history, read_ms: at }) {
 }
 
 // Returns [time, value] pairs, from the server's history or from this page's samples.
-export function pointsOf(series, valueOf) {
-  if (!past.history || $("range").value === "live") return past.samples.map((sample) => [sample.at, valueOf(sample)]);
+export function pointsOf(series, valueOf, most = SMALL_SAMPLES) {
+  if (!past.history || $("range").value === "live") return past.samples.slice(-most).map((sample) => [sample.at, valueOf(sample)]);
   const values = [...(series ?? []), valueOf(past.samples.at(-1))];
   return values.map((value, step) => [step * past.history.step_ms, value]);
 }
 
 export const periodOf = (points) => time(points.at(-1)[0] - points[0][0]).replace(/ 0\w$/, "");
 
-// From the first point to now, and from zero to the greatest value. Unknown values leave gaps.
-export function drawGraph(row, points, format) {
-  const begin = points[0][0];
-  const length = points.at(-1)[0] - begin || 1;
-  const top = Math.max(...points.map(([, value]) => value ?? 0));
+export const topOf = (points) => Math.max(...points.map(([, value]) => value ?? 0));
+
+// Draws the `length` of time up to the last point, from zero to `top`. Unknown values leave gaps.
+export function drawSeries(row, points, length, top) {
+  const begin = points.at(-1)[0] - length;
   const runs = [[]];
   for (const [at, value] of points) {
     if (Number.isFinite(value)) runs.at(-1).push([(100 * (at - begin)) / length, 24 - (22 * value) / (top || 1)]);
@@ -45,6 +46,11 @@ export function drawGraph(row, points, format) {
   const path = (outline) => runs.filter((run) => run.length).map(outline).join("");
   row.querySelector(".line").setAttribute("d", path((run) => `M${run.join(" ")}h0`));
   row.querySelector(".area").setAttribute("d", path((run) => `M${run[0][0]},24 ${run.join(" ")}V24`));
+}
+
+export function drawGraph(row, points, format) {
+  const top = topOf(points);
+  drawSeries(row, points, points.at(-1)[0] - points[0][0] || 1, top);
   setText(row.querySelector(".top"), top ? format(top) : "");
   row.querySelectorAll(".since").forEach((label) => setText(label, `−${periodOf(points)}`));
 }

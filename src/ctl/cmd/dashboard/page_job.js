@@ -12,7 +12,7 @@ const REFRESH_MS = 2000;
 const versionOf = ({ id, tube, state, kicks, fingerprint, reserves }) => ({ id, tube, state, kicks, fingerprint, ...(state === "reserved" && { reserves }) });
 
 function factsOfWaiting(job) {
-  const failure = job.failure ?? { attempts: job.attempts, cause: job.last_failure, origin: job.origin };
+  const failure = job.failure ?? { attempts: job.attempts, cause: job.cause ?? job.last_failure, origin: job.origin };
   const short = {
     Priority: job.priority,
     Age: time(job.age_ms),
@@ -91,6 +91,7 @@ function drawJob(job) {
   const exists = job.state !== "finished";
   setText($("job-title"), `Job ${job.id}${job.type ? ` · ${job.type}` : ""}`);
   drawState(job);
+  setText($("job-waits"), job.wait_reason ?? "");
   setText($("job-arguments"), visible(job.arguments));
   setText($("job-error"), visible(job.error));
   drawFacts(job);

@@ -3,7 +3,7 @@
 import { $ } from "./page_draw.js";
 import { refresh, view } from "./page_state.js";
 
-const CONTROLS = { filter: "", sort: "jobs", state: "any", order: "oldest", "activity-filter": "", "kinds-by": "by_error" };
+const CONTROLS = { filter: "", sort: "trouble", state: "any", order: "oldest", "activity-filter": "", "kinds-by": "by_error" };
 const SELECTORS = ["grep", "group", "schedule", "kind"];
 
 // Returns what selects the jobs of a list, besides its tube.

@@ -63,11 +63,10 @@ function duration(us) {
 }
 
 // Returns the texts of a tube's recent figures.
-export function describeActivity({ activity }) {
-  const { runs, failures, window_ms } = activity ?? {};
+export function describeActivity({ activity, runs_per_min: runs, failures_per_min: failures }) {
   const percentiles = ["wait", "run"].flatMap((kind) => [50, 95, 99].map((percent) => `${kind}_p${percent}`));
   return {
-    runs: runs ? number((60000 * runs) / window_ms) : "–",
+    runs: runs ? number(runs) : "–",
     failing: runs ? `${number(100 * Math.min(1, failures / runs))}%` : "–",
     ...Object.fromEntries(percentiles.map((key) => [key, duration(activity?.[`${key}_us`])])),
   };

@@ -20,14 +20,25 @@ function drawRange({ total, step_ms }) {
   $("range").hidden = false;
 }
 
-export function drawVerdict(tone, text, troubles) {
+function drawVerdict(tone, text, troubles) {
   $("verdict").className = tone;
   setText($("verdict"), text);
   setText($("trouble"), troubles.join("\n"));
 }
 
-function drawCluster({ members, survives, puts_refused, problem }) {
+// The roles of the last overview may no longer be true, so none of them stays.
+export function drawOutage(error, { outage }) {
+  drawVerdict("bad", outage ? "No leader" : "No answer", [outage?.advice ?? error.message]);
+  drawRows($("members"), "member", outage?.members ?? [], (m) => m.name, (row, m) => {
+    fill(row, m);
+    row.className = m.alive ? "weak" : "bad";
+  });
+}
+
+function drawCluster({ name, members, survives, puts_refused, problem }) {
   const troubles = members.filter((m) => m.trouble).map((m) => `${m.name}: ${m.trouble}`);
+  if (troubles.length) troubles.push("'coolbeans doctor' prints the fix.");
+  setText($("cluster"), name);
   const cause = problem || (puts_refused && "the disks are nearly full");
   const verdict = `Survives ${survives ? count(survives, "failure") : "no failure"}`;
   if (cause) drawVerdict("bad", "Not accepting puts", [`Cause: ${cause}`, ...troubles]);

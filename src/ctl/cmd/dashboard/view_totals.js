@@ -5,13 +5,11 @@ import { drawGraph, past, pointsOf } from "./page_graphs.js";
 import { linkTo } from "./page_links.js";
 import { number, time } from "./page_text.js";
 
-const perMinute = (perHour) => number(perHour / 60);
-
 const CARDS = [
-  { key: "runs_per_hour", label: "Runs/min", tab: "activity", format: perMinute },
+  { key: "runs_per_min", label: "Runs/min", tab: "activity" },
   { key: "failed", label: "Failed", tab: "failed" },
   { key: "retrying", label: "Retrying", tab: "retrying" },
-  { key: "failures_per_hour", label: "Failures/min", tab: "activity", format: perMinute },
+  { key: "failures_per_min", label: "Failures/min", tab: "activity" },
   { key: "due", label: "Ready" },
   { key: "reserved", label: "Reserved", tab: "workers" },
   { key: "scheduled", label: "Delayed" },
@@ -25,7 +23,6 @@ export default {
     drawRows($("totals"), "total", CARDS, (card) => card.key, (row, { key, label, tab, format = number }) => {
       fill(row, { label, value: format(total[key]) });
       row.className = key;
-      row.title = format === perMinute ? "The average of the last 5 to 10 minutes" : "";
       if (tab) row.querySelector("a").href = linkTo("", { view: tab });
       drawGraph(row, pointsOf(past.history?.total[key], (sample) => sample.total[key]), format);
     });

@@ -5,9 +5,7 @@ import { $, drawRows, fill, setText } from "./page_draw.js";
 import { past } from "./page_graphs.js";
 import { JobList } from "./page_job_list.js";
 import { api, view } from "./page_state.js";
-import { count, describeActivity, describeJob, number, size, time } from "./page_text.js";
-
-const POLL_MS = 5000; // a worker that polls may sleep for some seconds
+import { CAUSES, count, describeActivity, describeJob, number, size, time } from "./page_text.js";
 
 let chosen = null; // its numbers, while it exists
 let workers = null; // those that watch it, or have lately served it
@@ -17,7 +15,8 @@ const list = new JobList("", drawJobRow, { narrow: () => ({ state: $("state").va
 function drawJobRow(row, job) {
   const { attempts } = job.failure ?? job;
   const state = job.state === "buried" ? job.state : job.failure?.condition ?? job.state;
-  fill(row, { ...job, ...describeJob(job), state, age: time(job.age_ms), failures: attempts ? `failed ${attempts}×` : "" });
+  const failures = attempts ? `failed ${attempts}×` : job.cause ? `reserved ${job.reserves}× · ${CAUSES[job.cause]}` : "";
+  fill(row, { ...job, ...describeJob(job), state, age: time(job.age_ms), failures });
 }
 
 // A worker that polls is listed only after its first job.
@@ -45,20 +44,7 @@ function factsOf(tube) {
     const growth = (key) => Math.max(0, now.tubes.get(tube.name)[key] - before.tubes.get(tube.name)[key]);
     facts.push(...["puts", "deletes"].map((key) => `${number((1000 * growth(key)) / (now.at - before.at))} ${key}/s`));
   }
-  if (tube.pause_left_ms) facts.push(`paused for ${time(tube.pause_left_ms)}`);
   return facts.join(" · ");
-}
-
-function whyJobsWait(tube, policy) {
-  if (tube.pause_left_ms) return "the tube is paused";
-  if (tube.throttle === "expire") return "expired jobs are being removed first";
-  if (tube.throttle === "group") return "their groups are blocked or at their limit";
-  if (tube.throttle) return `the tube is at its limit of ${tube.throttle}=${policy[tube.throttle]?.value ?? "?"}`;
-  if (!tube.watching && !tube.due) return "they have failed";
-  // A worker with several tubes may watch only one at a time.
-  if (!tube.watching && !tube.activity?.runs) return "no worker watches the tube";
-  if (tube.activity?.runs && tube.oldest_ready_ms < POLL_MS) return "";
-  return tube.waiting ? "" : "no worker is waiting for a job";
 }
 
 function describeActions([pattern, counts]) {
@@ -72,8 +58,6 @@ function drawPolicy(tube, { policy = {}, counts = {} }) {
     fill(row, { setting: `${key}=${value}` });
     row.title = `Set for ${pattern}`;
   });
-  const cause = tube?.ready ? whyJobsWait(tube, policy) : "";
-  setText($("waiting"), cause && `Ready jobs wait because ${cause}.`);
   const target = policy["dead-letter"]?.value ?? "none";
   const where = target === "none" ? "" : ` (dead-letter=${target})`;
   list.note = tube?.failed_elsewhere ? `Open Failed for the ${count(tube.failed_elsewhere, "dead letter")} that left this tube${where}.` : "";
@@ -82,6 +66,8 @@ function drawPolicy(tube, { policy = {}, counts = {} }) {
 
 function drawChosen(tube) {
   chosen = tube;
+  Object.assign($("waiting"), { hidden: !tube, className: tube?.diagnosis?.concern ?? "" });
+  if (tube) fill($("waiting"), { label: tube.label, facts: tube.facts || "No trouble is known.", advice: tube.diagnosis?.advice ?? "" });
   $("tube-figures").hidden = !tube;
   if (tube) drawFigures(tube);
   setText($("tube-facts"), tube ? factsOf(tube) : "");

@@ -15,7 +15,7 @@ function drawTubes({ tubes, matches }) {
   drawRows($("tube-rows"), "tube-row", tubes, (tube) => tube.name, (row, tube) => {
     fill(row, {
       name: tube.name,
-      held: tube.pause_left_ms ? "paused" : tube.groups?.blocked ? "blocked" : tube.ready && tube.throttle ? "throttled" : "",
+      label: tube.label,
       ready: number(tube.due),
       reserved: number(tube.reserved),
       delayed: number(tube.scheduled),
@@ -26,7 +26,8 @@ function drawTubes({ tubes, matches }) {
     });
     Object.assign(row.querySelector("a"), { href: linkTo(tube.name), title: tube.name });
     row.setAttribute("aria-current", tube.name === view.tube);
-    row.classList.toggle("bad", tube.dead_letters > tube.due);
+    row.classList.toggle("bad", tube.diagnosis?.concern === "trouble");
+    Object.assign(row.querySelector("small"), { className: tube.diagnosis?.concern ?? "", title: tube.facts });
     row.onclick = (event) => {
       if (event.ctrlKey || event.metaKey) return; // opens a tab
       event.preventDefault(); // the link may be older than the controls
@@ -43,7 +44,7 @@ $("filter").oninput = $("sort").onchange = onControl;
 export default {
   id: "tubes",
   isShown: () => !view.name,
-  enter: () => view.tube || document.querySelector('[aria-current="true"] a')?.focus(),
+  enter: () => view.tube || document.querySelector('[aria-current="true"] a')?.focus({ preventScroll: true }),
   query: () => ({ filter: $("filter").value.trim(), sort: $("sort").value }),
   draw: drawTubes,
 };

@@ -1,0 +1,35 @@
+// The top of the first page: the tubes whose jobs wait, with the server's diagnosis, or how to put a first job.
+
+import { $, drawRows, fill, setText } from "./page_draw.js";
+import { linkTo } from "./page_links.js";
+import { view } from "./page_state.js";
+import { count } from "./page_text.js";
+
+const TABS = { failed: "Failed jobs", retrying: "Retrying jobs" };
+
+function drawConcern(row, { name, label, diagnosis: { state, job, facts, advice } }) {
+  fill(row, { name, label, facts, advice, link: job ? `Job ${job}` : TABS[state] ?? "Open" });
+  row.querySelector("a").href = linkTo(name);
+  row.lastElementChild.href = linkTo(name, { job, view: state in TABS && state });
+}
+
+function drawWelcome({ total, cluster, namespace }) {
+  $("welcome").hidden = ["ready", "reserved", "delayed", "failed", "puts", "runs_per_hour"].some((key) => total[key]);
+  const proxy = !namespace && cluster?.proxy; // a namespace has a listener of its own
+  const flags = namespace ? ` --namespace ${namespace}` : proxy ? ` --proxy ${proxy}` : "";
+  fill($("welcome"), { address: proxy || "your proxy", command: `coolbeans put emails hello${flags}` });
+}
+
+export default {
+  id: "attention",
+  isShown: () => !view.name && !view.tube,
+  draw(overview) {
+    for (const [concern, list] of [["trouble", $("troubles")], ["notice", $("notices")]]) {
+      const tubes = overview.concerns.filter(({ diagnosis }) => diagnosis.concern === concern);
+      drawRows(list, "concern", tubes, (tube) => tube.name, drawConcern);
+      list.parentElement.hidden = !tubes.length;
+    }
+    setText($("attention-note"), overview.more_concerns ? `Jobs wait in ${count(overview.more_concerns, "more tube")}.` : "");
+    drawWelcome(overview);
+  },
+};
