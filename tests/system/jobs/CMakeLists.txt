@@ -8,6 +8,7 @@ cb_split_test(groups e2e "an_old_tool_lists_a_blocked_tube;an_old_leader_ignores
 cb_split_test(selections e2e "by_age_and_by_id;by_age_under_older_leaders" RELEASES 42e8bb6f b500893e)
 cb_system_test(page e2e)
 cb_system_test(questions long)
+cb_system_test(diagnosis long TIMEOUT 1200)
 cb_system_test(buttons long TIMEOUT 1800 RELEASES 42e8bb6f b500893e)
 cb_system_test(login short)
 cb_system_test(team e2e)

@@ -41,6 +41,7 @@ class Task implements ShouldQueue
 
     public $messageGroup, $tries, $maxExceptions, $timeout, $padding;
     public ?Task $next = null;
+    public int $seconds = 0;
 
     public function __construct(public string $name, mixed ...$options)
     {
@@ -56,6 +57,7 @@ class Task implements ShouldQueue
             ini_set('memory_limit', '64M');
             for ($all = []; true; $all[] = str_repeat('x', 4000));
         }
+        sleep($this->seconds); // a long job
         work($this->name);
     }
 
