@@ -99,7 +99,16 @@ policy_bytes_max(struct jsm_kept_use use, uint64_t kept, struct budget_member me
                   share(member, SHARE_OWN));
 }
 
-/* Unlike the state of policies, connections grow without puts, so the jobs limit them too. The
+/* Reserves create gates, also while puts are refused. */
+static uint64_t
+rate_bytes_max(const struct jsm_memory *s, uint64_t kept, struct budget_member member)
+{
+    uint64_t others = budget_memory_used(s, member) - s->idle_tubes.bytes;
+    return cb_min(policy_bytes_max(s->idle_tubes, kept, member),
+                  share(member, SHARE_OWN) + cb_excess(member.limit, others));
+}
+
+/* Unlike remembered puts, connections grow without puts, so the jobs limit them too. The
  * jobs cannot take away the `promised` bytes. */
 static uint64_t connection_bytes_max(const struct jsm_memory *s,
                                      struct budget_member member,
@@ -133,7 +142,7 @@ struct budget_kept budget_limit_kept(const struct jsm_memory *s,
             clients = cb_min(
                 clients, connection_bytes_max(s, *m, SHARE_OWN_CLIENTS, SHARE_CLIENTS, promised));
             remembered = cb_min(remembered, policy_bytes_max(s->remembered, kept, *m));
-            idle_tubes = cb_min(idle_tubes, policy_bytes_max(s->idle_tubes, kept, *m));
+            idle_tubes = cb_min(idle_tubes, rate_bytes_max(s, kept, *m));
             connections = cb_min(connections, m->limit / CONNECTION_BYTES);
         }
     }

@@ -103,6 +103,17 @@ static void no_order_of_floods_exceeds_the_limit_or_locks_out_workers(void **sta
     }
 }
 
+static void gates_cannot_outgrow_a_full_queue(void **state)
+{
+    (void)state;
+    struct jsm_memory s = {0};
+    while (flood_once(&s, JOBS)) {
+    }
+    while (grow(&s.idle_tubes, budget_limit_kept(&s, 0, &member, 1).quotas.idle_tubes)) {
+    }
+    assert_int_equal(s.idle_tubes.bytes, member.limit / 16);
+}
+
 static void jobs_that_fail_in_a_full_queue_do_not_lock_out_workers(void **state)
 {
     (void)state;
@@ -248,6 +259,7 @@ int main(void)
         cmocka_unit_test(bodies_count_only_where_they_stay_in_memory),
         cmocka_unit_test(holes_among_the_jobs_count_as_free_up_to_a_limit),
         cmocka_unit_test(no_order_of_floods_exceeds_the_limit_or_locks_out_workers),
+        cmocka_unit_test(gates_cannot_outgrow_a_full_queue),
         cmocka_unit_test(jobs_that_fail_in_a_full_queue_do_not_lock_out_workers),
         cmocka_unit_test(free_pages_count_while_the_log_can_work),
         cmocka_unit_test(an_emptied_queue_accepts_puts),
