@@ -235,7 +235,7 @@ void ctl_diagnosis_advice(struct cb_buf *out, const struct wire_tube_row *t)
 {
     const struct wording *w = wording_of(t);
     if (w != NULL) {
-        cb_buf_printf(out, "%s: ", w->advice);
+        cb_buf_printf(out, w == &wordings[CTL_TUBE_PAUSED] ? "%s: " : "%s. See: ", w->advice);
         append_command(out, t, w);
     }
 }
