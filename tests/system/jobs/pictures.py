@@ -22,7 +22,7 @@ def work(client, seconds):
     while (passed := time.monotonic() - began) < seconds:
         for place, (tube, rate) in enumerate(TUBES.items()):
             client.use(tube)
-            client.watch_only([tube])
+            client.watch(tube)
             for _ in range(round(rate * (0.9 + 0.7 * math.sin(passed / 4 + place)))):
                 client.put(b"{}", delay=600 * (random.random() < 0.02))
             with contextlib.suppress(Refused):  # the tube is empty
@@ -32,6 +32,7 @@ def work(client, seconds):
                         client.release(job, delay=600)
                     else:
                         client.delete(job)
+            client.ignore(tube)
         time.sleep(1 - (time.monotonic() - began) % 1)  # a pace, for the rates in the picture
 
 
