@@ -149,7 +149,8 @@ def dead_letters(t):
     t.handle = t.worker.release
     yield "failed", "trouble", ""
     t.handle = t.succeed
-    until("the last redrive", 60, lambda: t.tool("redrive", f"{t.name}-2", "--yes", code=None).returncode, every=1)
+    until("a success", 60, lambda: t.client.stats_tube(t.name)["cmd-delete"])
+    t.tool("redrive", f"{t.name}-2")
 
 
 def retries(t):
@@ -212,6 +213,7 @@ def incidents(options):
             check(wanted[name][2] in tool.json("show", job["id"])["wait_reason"], f"show lacks the cause of {name}")
         page.find('#troubles [data-key="poison_job"] > a').click()
         page.sees("#job-body", "poison")
+        page.get(url)
 
         began = time.monotonic()
         for name, tube in tubes.items():
