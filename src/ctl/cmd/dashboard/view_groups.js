@@ -5,7 +5,7 @@ import { $, drawRows, fill, setText } from "./page_draw.js";
 import { openJob } from "./page_job.js";
 import { linkTo } from "./page_links.js";
 import { api, view } from "./page_state.js";
-import { count, number, time } from "./page_text.js";
+import { count, number, time, visible } from "./page_text.js";
 
 async function pauseOrResume(group, text, isPaused) {
   const { tube } = view;
@@ -17,7 +17,8 @@ async function pauseOrResume(group, text, isPaused) {
   }
 }
 
-function drawGroup(row, { name, text, jobs, reserved, closed, blocker, blocked_ms }) {
+function drawGroup(row, { name, text: escaped, jobs, reserved, closed, blocker, blocked_ms }) {
+  const text = visible(name) || escaped;
   const isPaused = closed?.cause === "pause";
   fill(row, {
     text,
