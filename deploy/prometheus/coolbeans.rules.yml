@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: no leader, clients are waiting"
           description: "Run 'coolbeans status' on a host of the cluster: more than half of the members must be up and reach each other."
-          runbook: TROUBLESHOOTING.md#no-leader
+          runbook: operations/troubleshooting.md#no-leader
       - alert: CoolbeansNodeDown
         expr: up == 0 and on (job) job:coolbeans:known
         for: 2m
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is unreachable"
           description: "Run 'coolbeans status' to see the remaining fault tolerance."
-          runbook: TROUBLESHOOTING.md#a-member-is-down
+          runbook: operations/troubleshooting.md#a-member-is-down
       - alert: CoolbeansNodeNotReady
         expr: coolbeans_ready == 0
         for: 5m
@@ -56,7 +56,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running but unhealthy"
           description: "Its /readyz and 'coolbeans status' show the cause."
-          runbook: TROUBLESHOOTING.md#a-member-is-unhealthy
+          runbook: operations/troubleshooting.md#a-member-is-unhealthy
       - alert: CoolbeansNoFailureLeft
         expr: max by (job) (coolbeans_failures_survived) == 0 and count by (job) (coolbeans_member_counts) > 2
         for: 1m
@@ -64,7 +64,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no fault tolerance left"
           description: "Stop no other host. 'coolbeans status' names the unhealthy member and the cause."
-          runbook: TROUBLESHOOTING.md#no-fault-tolerance-left
+          runbook: operations/troubleshooting.md#no-fault-tolerance-left
       - alert: CoolbeansMemberDoesNotCount
         expr: last_over_time(member:coolbeans:healthy[2m]) == 0
         for: 5m
@@ -72,7 +72,7 @@ groups:
         annotations:
           summary: "{{ $labels.member }} is unhealthy and could not take over"
           description: "'coolbeans status' shows the cause."
-          runbook: TROUBLESHOOTING.md#a-member-is-unhealthy
+          runbook: operations/troubleshooting.md#a-member-is-unhealthy
       - alert: CoolbeansDiskGetsFull
         expr: coolbeans_disk_free_bytes < 2 * coolbeans_disk_reserve_bytes
         for: 5m
@@ -80,7 +80,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
           description: "Puts fail with OUT_OF_MEMORY unless a majority of the members has --reserve-space free."
-          runbook: TROUBLESHOOTING.md#disk-space
+          runbook: operations/troubleshooting.md#disk-space
       - alert: CoolbeansPutsRefused
         # Nodes of 0.2.0 export only the second metric.
         expr: max by (job) (coolbeans_puts_blocked or coolbeans_puts_refused) == 1
@@ -88,14 +88,14 @@ groups:
         annotations:
           summary: "{{ $labels.job }} refuses or holds back puts"
           description: "'coolbeans status' shows the cause: disk space, memory, a limit or a stall."
-          runbook: TROUBLESHOOTING.md#puts-fail
+          runbook: operations/troubleshooting.md#puts-fail
       - alert: CoolbeansClientsRefused
         expr: coolbeans_clients_refused == 1 or increase(coolbeans_limit_reached_total{limit=~"watches.*|tubes"}[5m]) > 0 and on (job, instance) coolbeans_serving == 1
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }} refuses new connections, watches or tubes"
           description: "A client probably leaks them. Workers that are connected continue."
-          runbook: TROUBLESHOOTING.md#connections-or-watches-are-refused
+          runbook: operations/troubleshooting.md#connections-or-watches-are-refused
       - alert: CoolbeansLag
         expr: max by (job) (coolbeans_commit_index) - on (job) group_right () coolbeans_applied_index > 10000
         for: 2m
@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
           description: "The node has just restarted, or its disk or network is too slow."
-          runbook: TROUBLESHOOTING.md#a-member-is-unhealthy
+          runbook: operations/troubleshooting.md#a-member-is-unhealthy
       - alert: CoolbeansJobsBuried
         expr: last_over_time(tube:coolbeans:buried_jobs[2m]) > 0
         for: 10m
@@ -111,7 +111,7 @@ groups:
         annotations:
           summary: "{{ $value }} buried jobs in {{ or $labels.tube `the smaller tubes` }}"
           description: "Workers gave up on them, or they reached max-attempts. Fix the cause, then run 'coolbeans redrive'."
-          runbook: TROUBLESHOOTING.md#buried-jobs
+          runbook: operations/troubleshooting.md#buried-jobs
       - alert: CoolbeansTubeNeverEmpty
         expr: last_over_time(tube:coolbeans:ready_jobs[2m]) > 100 unless last_over_time(tube:coolbeans:throttled[5m])
         for: 30m
@@ -119,7 +119,7 @@ groups:
         annotations:
           summary: "The tube {{ $labels.tube }} has had more than 100 ready jobs for half an hour"
           description: "The tube has too few workers, or none."
-          runbook: TROUBLESHOOTING.md#jobs-wait
+          runbook: operations/troubleshooting.md#jobs-wait
       - alert: CoolbeansJobTooOld
         expr: last_over_time(tube:coolbeans:job_age_seconds[2m]) > 900 unless last_over_time(tube:coolbeans:throttled[5m])
         for: 5m
@@ -127,7 +127,7 @@ groups:
         annotations:
           summary: "A ready job in {{ or $labels.tube `one of the smaller tubes` }} is {{ $value | humanizeDuration }} old"
           description: "Its tube is paused or has too few workers, or more urgent jobs keep overtaking it, or its group is blocked: check 'coolbeans tubes'."
-          runbook: TROUBLESHOOTING.md#jobs-wait
+          runbook: operations/troubleshooting.md#jobs-wait
       - alert: CoolbeansGroupBlocked
         expr: last_over_time(tube:coolbeans:group_blocked_seconds[2m]) > 900
         for: 1m
@@ -135,7 +135,7 @@ groups:
         annotations:
           summary: "A group in {{ or $labels.tube `one of the smaller tubes` }} has been blocked for {{ $value | humanizeDuration }}"
           description: "Its first job hangs in a worker, keeps failing or is buried, so its later jobs do not run. 'coolbeans policy show TUBE' names the job."
-          runbook: TROUBLESHOOTING.md#a-group-is-blocked
+          runbook: operations/troubleshooting.md#a-group-is-blocked
       - alert: CoolbeansPutsUnordered
         expr: >-
           max by (job, pattern) (increase(coolbeans_policy_actions_total{action="unordered"}[10m])
@@ -144,7 +144,7 @@ groups:
         annotations:
           summary: "Jobs of {{ $labels.pattern }} have no group, so they run in any order"
           description: "Their bodies lack the field of the key 'group'. Compare 'coolbeans policy show TUBE' with 'coolbeans jobs TUBE'."
-          runbook: TROUBLESHOOTING.md#jobs-have-no-group
+          runbook: operations/troubleshooting.md#jobs-have-no-group
       - alert: CoolbeansNamespaceFull
         expr: >-
           max by (job, ns) (increase(coolbeans_namespace_puts_refused_total[10m])
@@ -153,14 +153,14 @@ groups:
         annotations:
           summary: "The namespace {{ $labels.ns }} is at a cap, which refuses its puts"
           description: "'coolbeans namespace list' shows its usage and its caps."
-          runbook: TROUBLESHOOTING.md#a-namespace-refuses-a-client
+          runbook: operations/troubleshooting.md#a-namespace-refuses-a-client
       - alert: CoolbeansLeaderChangesOften
         expr: max by (job) (increase(coolbeans_elections_total[15m])) > 5
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} keeps electing leaders"
           description: "Members stall or cannot reach each other. Run 'coolbeans doctor'."
-          runbook: TROUBLESHOOTING.md#frequent-elections
+          runbook: operations/troubleshooting.md#frequent-elections
       - alert: CoolbeansDiskSlow
         expr: rate(coolbeans_log_write_duration_seconds_sum[5m]) / rate(coolbeans_log_write_duration_seconds_count[5m]) > 0.025
         for: 10m
@@ -168,7 +168,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} for a durable write"
           description: "Every command that changes a job waits for such a write on a majority of the members."
-          runbook: TROUBLESHOOTING.md#a-slow-disk
+          runbook: operations/troubleshooting.md#a-slow-disk
       - alert: CoolbeansMemoryGetsFull
         # Puts stop when the budget for jobs is used up, long before a node reaches its limit.
         expr: >-
@@ -179,7 +179,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"
           description: "Raise its memory limit, or lower body-cache and max-jobs."
-          runbook: TROUBLESHOOTING.md#memory
+          runbook: operations/troubleshooting.md#memory
       - alert: CoolbeansCertificateExpires
         # Daemons of 0.2.0 export no renewal time, and get 30 days.
         expr: >-
@@ -189,14 +189,14 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Run 'coolbeans cluster renew', and install the new bundle on that host."
-          runbook: TROUBLESHOOTING.md#certificates
+          runbook: operations/troubleshooting.md#certificates
       - alert: CoolbeansCertificateExpired
         expr: coolbeans_certificate_expiry_timestamp_seconds <= time()
         labels: { severity: critical }
         annotations:
           summary: "The certificate of {{ $labels.instance }} has expired, new connections fail"
           description: "Replace the certificate files. If that was done, search the log for config.refused."
-          runbook: TROUBLESHOOTING.md#certificates
+          runbook: operations/troubleshooting.md#certificates
       - alert: CoolbeansProxyCutOff
         expr: coolbeans_proxy_attached == 0 and on (job) coolbeans_serving == 1
         for: 1m
@@ -204,7 +204,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach the leader, its clients are waiting"
           description: "Check its log, and run 'coolbeans doctor' on its host."
-          runbook: TROUBLESHOOTING.md#a-proxy-is-cut-off
+          runbook: operations/troubleshooting.md#a-proxy-is-cut-off
       - alert: CoolbeansPutsFail
         # The second term is for proxies of 0.4.0 and earlier. It also counts the refusals at a namespace's put-rate.
         expr: >-
@@ -214,7 +214,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} replies OUT_OF_MEMORY to puts"
           description: "The cluster or a tube's policy has reached max-jobs or max-bytes, or disks or memory are full."
-          runbook: TROUBLESHOOTING.md#puts-fail
+          runbook: operations/troubleshooting.md#puts-fail
       - alert: CoolbeansPutsForgotten
         expr: >-
           max by (job, pattern) (increase(coolbeans_policy_actions_total{action="forgotten"}[10m])
@@ -223,7 +223,7 @@ groups:
         annotations:
           summary: "Puts of {{ $labels.pattern }} are forgotten before their window ends"
           description: "A resend of such a put creates a second job. Shorten the window, or replace dedup-window by resend-window."
-          runbook: TROUBLESHOOTING.md#duplicate-jobs
+          runbook: operations/troubleshooting.md#duplicate-jobs
       - alert: CoolbeansScheduleBlocked
         expr: >-
           max by (job, schedule, event) (coolbeans_schedule_behind{event=~"skipped|refused"}
@@ -233,7 +233,7 @@ groups:
         annotations:
           summary: "The last run of the schedule {{ $labels.schedule }} was {{ $labels.event }}"
           description: "Its previous job was unfinished, or its tube or the cluster is full."
-          runbook: TROUBLESHOOTING.md#a-schedule-does-not-run
+          runbook: operations/troubleshooting.md#a-schedule-does-not-run
       # A restarted node reports these counts only after they have risen, so the window must reach back past an outage.
       - alert: CoolbeansScheduledRunsDelayed
         expr: >-
@@ -243,7 +243,7 @@ groups:
         annotations:
           summary: "Scheduled runs were {{ $labels.event }}"
           description: "The cluster had no leader or was full when they were due. Only the latest run of each schedule is made up."
-          runbook: TROUBLESHOOTING.md#a-schedule-does-not-run
+          runbook: operations/troubleshooting.md#a-schedule-does-not-run
       - alert: CoolbeansScheduleClocksDisagree
         expr: max by (job) (coolbeans_schedule_clocks_disagree) == 1
         for: 2m
@@ -251,4 +251,4 @@ groups:
         annotations:
           summary: "No majority of the members agrees on the time of day"
           description: "New schedules do not start, and others follow the slower clock."
-          runbook: TROUBLESHOOTING.md#a-schedule-does-not-run
+          runbook: operations/troubleshooting.md#a-schedule-does-not-run

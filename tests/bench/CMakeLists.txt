@@ -1,4 +1,4 @@
-# Load generators and micro benchmarks; docs/PERFORMANCE.md says how they are run.
+# Load generators and micro benchmarks; docs/reference/performance.md says how they are run.
 cb_program(bench_jsm SOURCES bench_jsm.c LINK nd_jsm cb_base)
 cb_program(bench_apply SOURCES bench_apply.c LINK cb_test_jsm_driver nd_jsm cb_base)
 cb_program(bench_groups SOURCES bench_groups.c LINK cb_test_jsm_driver nd_jsm cb_base)

@@ -20,7 +20,7 @@ import traffic
 import worker_node
 from guest import PATIENCE_S
 
-PAGE = "docs/KUBERNETES.md#"
+PAGE = "docs/operations/kubernetes.md#"
 NAME = "q-coolbeans"
 MEMBERS = [f"{NAME}-{i}" for i in range(3)]
 # For one host with slow processors. CoreDNS's records last 5 s.

@@ -22,7 +22,7 @@ DATA = "/var/lib/coolbeans/node"
 
 
 def cut_after_the_installation(vm):
-    block = manual.block("docs/INSTALL.md#one-host").text
+    block = manual.block("docs/operations/install.md#one-host").text
     vm.must(block.replace("sudo apt install", "apt install --yes") + "echo first | coolbeans put default -")
     say(f"power cut after the installation, with {vm.cut_power()} unflushed writes")
     vm.boot()

@@ -14,7 +14,7 @@ import lintlib
 sys.path.insert(0, str(lintlib.ROOT / "tests/support"))
 from cbtest import manual  # noqa: E402
 
-USER_PAGE = re.compile(r"README\.md|docs/(?!internals/|PERFORMANCE).*\.md|deploy/.*\.md")
+USER_PAGE = re.compile(r"README\.md|docs/(?!internals/|reference/performance).*\.md|deploy/.*\.md")
 # CI runs these tests, so a new block on their pages fails there. Every other test must name each of its blocks.
 MAY_NAME_PAGES = {f"tests/system/docs/{name}.py" for name in ("developers", "quick_start", "reference")}
 CHECKS_ITS_CLAIMS = re.compile(r"^[^#\n]*\b(check_all_run|hosts\.main)\b", re.M)

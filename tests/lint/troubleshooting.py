@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that every alert and every doctor finding names a section of docs/TROUBLESHOOTING.md.
+"""Checks that every alert and every doctor finding names a section of docs/operations/troubleshooting.md.
 
 That section must also name the alert, so that a search for the alert finds it.
 
@@ -10,7 +10,7 @@ import re
 
 import lintlib
 
-PAGE = "docs/TROUBLESHOOTING.md"
+PAGE = "docs/operations/troubleshooting.md"
 RULES = "deploy/prometheus/coolbeans.rules.yml"
 CHECKS = "src/ctl/cmd/health/doctor_check.def"
 
@@ -18,7 +18,7 @@ CHECKS = "src/ctl/cmd/health/doctor_check.def"
 def references(root):
     """Yields (file, name, section) for each alert and finding; the section is None if it names none."""
     for alert in (root / RULES).read_text().split("- alert: ")[1:]:
-        match = re.search(r"^ +runbook: TROUBLESHOOTING\.md#(\S+)$", alert, re.M)
+        match = re.search(r"^ +runbook: operations/troubleshooting\.md#(\S+)$", alert, re.M)
         yield RULES, alert.split()[0], match and match[1]
     for name, section in re.findall(r'^X\((\w+),\s*\w+,\s*(?:"([^"]*)")?', (root / CHECKS).read_text(), re.M):
         yield CHECKS, name, section or None
@@ -37,7 +37,7 @@ def check(root):
 
 GOOD = {
     PAGE: "# Troubleshooting\n\n## No leader\n\nAlert: `A`\n",
-    RULES: "- alert: A\n  annotations:\n    runbook: TROUBLESHOOTING.md#no-leader\n",
+    RULES: "- alert: A\n  annotations:\n    runbook: operations/troubleshooting.md#no-leader\n",
     CHECKS: 'X(a, DOCTOR_NOTE, "no-leader",\n  "why",\n  "fix")\n',
 }
 BAD = [

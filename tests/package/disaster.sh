@@ -3,7 +3,7 @@
 # grow back to three. Every command comes from the docs or from the tool's output. No job may be missing or doubled.
 #
 # usage: disaster.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
-PAGE=INSTALL.md
+PAGE=operations/install.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -73,15 +73,15 @@ migrate()
 {
     say 'migration'
     on a "echo 'port = $PORT_A' >>/etc/coolbeans/proxy.conf; systemctl enable --now coolbeans-proxy" >"$WORK/said"
-    run a MIGRATION.md 'coolbeans migrate start'
-    run a MIGRATION.md 'echo .migrate-from'
-    run a MIGRATION.md 'restart coolbeans-proxy'
+    run a operations/migration.md 'coolbeans migrate start'
+    run a operations/migration.md 'echo .migrate-from'
+    run a operations/migration.md 'restart coolbeans-proxy'
     put a "$PORT_A" during 30
     put a 11300 late 3
-    run a MIGRATION.md 'coolbeans migrate finish' '--quiet 3s'
-    run a MIGRATION.md 'sed .*migrate-from'
-    run a MIGRATION.md 'restart coolbeans-proxy'
-    run a MIGRATION.md 'disable --now beanstalkd'
+    run a operations/migration.md 'coolbeans migrate finish' '--quiet 3s'
+    run a operations/migration.md 'sed .*migrate-from'
+    run a operations/migration.md 'restart coolbeans-proxy'
+    run a operations/migration.md 'disable --now beanstalkd'
 }
 
 # A new host with the name and address of a lost one.
@@ -99,7 +99,7 @@ lose_one()
     say 'b loses its disk'
     machine_lose b
     rebuild b
-    run b RECOVERY.md 'coolbeans member replace '
+    run b operations/recovery.md 'coolbeans member replace '
     wait_whole a
 }
 
@@ -120,8 +120,8 @@ lose_two()
     put c 11300 after-backup 40
     machine_lose b
     machine_lose c
-    run a RECOVERY.md 'systemctl stop coolbeans-node'
-    run a RECOVERY.md 'coolbeans recover --data-dir' --yes
+    run a operations/recovery.md 'systemctl stop coolbeans-node'
+    run a operations/recovery.md 'coolbeans recover --data-dir' --yes
     cp "$WORK/said" "$WORK/steps"
     commands=$(printed 'Start the node' && printed 'each proxy')
     on a "$commands" >"$WORK/said"

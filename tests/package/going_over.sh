@@ -1,11 +1,11 @@
 #!/bin/bash
 # Three hosts that run the first release from /usr/local with --insecure, as its manual had it, go over to the packages and to TLS by the
-# commands of docs/SECURITY.md, while client libraries work. That release's proxy can't hand its clients over, so those of one host
+# commands of docs/operations/tls.md, while client libraries work. That release's proxy can't hand its clients over, so those of one host
 # finish before its programs are exchanged; the others work on.
 #
 # usage: going_over.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
-# runs: docs/SECURITY.md#from---insecure-to-tls-without-downtime:1,2,3,4
-PAGE=SECURITY.md
+# runs: docs/operations/tls.md#from---insecure-to-tls-without-downtime:1,2,3,4
+PAGE=operations/tls.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$ROOT/tests/package/workers.sh"
 

@@ -1,10 +1,10 @@
 #!/bin/bash
-# Builds the packages, installs them on machines of their own, and does there what docs/INSTALL.md says: its commands are read from
+# Builds the packages, installs them on machines of their own, and does there what docs/operations/install.md says: its commands are read from
 # the page.
 #
 # usage: install.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
-# runs: docs/INSTALL.md#one-host:1,2,3 #beside-beanstalkd #from-one-host-to-three:1,2,3 #remove
-PAGE=INSTALL.md
+# runs: docs/operations/install.md#one-host:1,2,3 #beside-beanstalkd #from-one-host-to-three:1,2,3 #remove
+PAGE=operations/install.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 # --- what the page says ---

@@ -4,12 +4,12 @@
 # connect again, and no job may be lost or done twice.
 #
 # usage: operate.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
-# runs: docs/INSTALL.md#three-hosts:1,2,3 #a-host-with-only-a-proxy:1,2 #jobs-on-their-own-disk
-# runs: docs/OPERATIONS.md#configure #restart-a-proxy
+# runs: docs/operations/install.md#three-hosts:1,2,3 #a-host-with-only-a-proxy:1,2 #jobs-on-their-own-disk
+# runs: docs/operations/routine.md#configure #restart-a-proxy
 # runs: docs/operations/members.md#replace-a-host:1,2,3,4
 # runs: docs/operations/monitoring.md#prometheus
-# runs: docs/SECURITY.md#renew-certificates:1,2 #tls-for-clients #changing-the-ca:1,2,3,4
-PAGE=OPERATIONS.md
+# runs: docs/operations/tls.md#renew-certificates:1,2 #tls-for-clients #changing-the-ca:1,2,3,4
+PAGE=operations/routine.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$ROOT/tests/package/workers.sh"
 
@@ -36,7 +36,7 @@ wait_whole()
 
 set_up()
 {
-    local PAGE=INSTALL.md
+    local PAGE=operations/install.md
     say 'three hosts, and one with only a proxy'
     on web 'apt install ./coolbeans_*.deb' >"$WORK/said"
     follow web 'Three hosts' 1
@@ -125,7 +125,7 @@ replace()
 certificates()
 {
     say 'new certificates, and TLS for clients'
-    local PAGE=SECURITY.md before pem=$WORK/a/srv/packages/queue.pem
+    local PAGE=operations/tls.md before pem=$WORK/a/srv/packages/queue.pem
     follow web 'Renew certificates' 1
     for host in a b d; do
         before=$(pid_of "$host" node && pid_of "$host" proxy)
@@ -151,7 +151,7 @@ metrics()
 
 change_ca()
 {
-    local PAGE=SECURITY.md block
+    local PAGE=operations/tls.md block
     say 'the CA directory is lost'
     on web "rm -r prod; $(page 'Changing the CA' 1 | sed 's/n3=c/n4=d/'); mv next prod" >"$WORK/said"
     for block in 2 3 4; do

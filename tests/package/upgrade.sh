@@ -2,7 +2,7 @@
 # The packages of an earlier release upgrade to this tree's. A job survives, and the links that the old programs print still work.
 #
 # usage: upgrade.sh WORK_DIR OLD_PACKAGES_DIR [NEW_PACKAGES_DIR]
-PAGE=INSTALL.md
+PAGE=operations/install.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

@@ -1,4 +1,4 @@
-# docs/KUBERNETES.md explains the chart. values.schema.json rejects unknown keys.
+# docs/operations/kubernetes.md explains the chart. values.schema.json rejects unknown keys.
 
 image:
   repository: ""          # required: where you pushed the image of deploy/container/Dockerfile

@@ -19,7 +19,8 @@
 /* A reset also brings back old options. With those, an empty directory can start a new cluster. */
 #define FOR_THE_DIVERGED                                                                           \
     "Keep {dir}: it may hold jobs that exist nowhere else. If the other members serve the jobs "   \
-    "that you want, {check list}{rebuild}. Otherwise see RECOVERY.md#a-member-has-diverged"
+    "that you want, {check list}{rebuild}. Otherwise see "                                         \
+    "operations/recovery.md#a-member-has-diverged"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 /* Ready-made, so that reading it after a failure needs no memory. */
@@ -47,7 +48,7 @@ static void fill(char out[static CB_RECOVERY_MAX], const char *text)
     (void)snprintf(out, CB_RECOVERY_MAX, "%s",
                    cb_buf_len(&filled) <= CB_RECOVERY_MAX
                        ? (const char *)cb_buf_span(&filled).ptr
-                       : "Keep the data directory, and follow RECOVERY.md");
+                       : "Keep the data directory, and follow operations/recovery.md");
     cb_buf_fini(&filled);
 }
 

@@ -46,7 +46,7 @@ bool ctl_is_one_cluster(const struct ctl_status *s, struct cb_buf *error)
             return CB_FAIL(
                 error,
                 "the given nodes belong to more than one cluster; omit %s at %s, or the others. To "
-                "add %s to their cluster, see RECOVERY.md#two-clusters",
+                "add %s to their cluster, see operations/recovery.md#two-clusters",
                 m->name, m->grpc, m->name);
         }
     }

@@ -99,7 +99,7 @@ bool ctl_repair_member(const struct ctl_status *s, const struct ctl_member *m, s
         cb_advice_append(out, &a,
                          "the node at {address} has the data of another cluster, which may hold "
                          "jobs that exist nowhere else. Compare the two with 'coolbeans tubes "
-                         "--nodes {address}', and follow RECOVERY.md#two-clusters");
+                         "--nodes {address}', and follow operations/recovery.md#two-clusters");
         return true;
     }
     if (is_empty(m) && ctl_status_leader(s) != NULL) {
@@ -109,7 +109,7 @@ bool ctl_repair_member(const struct ctl_status *s, const struct ctl_member *m, s
     if (ctl_repair_is_other_history(m->trouble)) {
         cb_advice_append(out, &a,
                          "on {name}, {read node log} for the commands that keep its jobs and "
-                         "replace it; see RECOVERY.md#a-member-has-diverged");
+                         "replace it; see operations/recovery.md#a-member-has-diverged");
         return true;
     }
     return m->has_moved && ctl_repair_moved(s, out);
@@ -141,10 +141,11 @@ void ctl_repair_quorum(const struct ctl_status *s, struct cb_buf *out)
     unsigned running = 0;
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
         if (ctl_repair_is_other_history(m->not_ready)) {
-            cb_buf_append_str(out,
-                              "the members have different histories, as after a reset to "
-                              "snapshots. Start those that are down, so that a majority can "
-                              "decide. If there is none, follow RECOVERY.md#a-member-has-diverged");
+            cb_buf_append_str(
+                out,
+                "the members have different histories, as after a reset to "
+                "snapshots. Start those that are down, so that a majority can "
+                "decide. If there is none, follow operations/recovery.md#a-member-has-diverged");
             return;
         }
         members += m->is_member;
@@ -200,10 +201,10 @@ void ctl_repair_describe_outage(const struct ctl_status *s, struct cb_buf *out)
         return;
     }
     if (!has_begun) {
-        cb_buf_append_str(
-            out,
-            "No leader yet: a new cluster begins when all of its members are up.\n"
-            "If these nodes have lost their data, start a member that has it; see RECOVERY.md.\n");
+        cb_buf_append_str(out,
+                          "No leader yet: a new cluster begins when all of its members are up.\n"
+                          "If these nodes have lost their data, start a member that has it; see "
+                          "operations/recovery.md.\n");
         return;
     }
     cb_buf_append_str(

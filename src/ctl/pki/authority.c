@@ -229,7 +229,7 @@ bool authority_open(struct authority *a, struct cb_buf *error)
         ok = parse_holders(a, (char *)text.base, error);
     } else {
         cb_buf_append_str(error, "; --dir is the directory that 'coolbeans cluster new' created. "
-                                 "If it is lost, see \"Changing the CA\" in SECURITY.md");
+                                 "If it is lost, see \"Changing the CA\" in operations/tls.md");
     }
     cb_buf_fini(&text);
     return ok;

@@ -1,7 +1,7 @@
 """Runs the commands of the manual as they are written there, and compares their output with the page.
 
-    # runs: docs/OPERATIONS.md#configure #maintenance:1,3
-    manual.follow("docs/OPERATIONS.md#configure", run)
+    # runs: docs/operations/routine.md#configure #maintenance:1,3
+    manual.follow("docs/operations/routine.md#configure", run)
     manual.check_all_run()
 
 A `# runs:` comment names the blocks that a test runs: those of a section by their numbers, by default only the

@@ -163,7 +163,7 @@ class Scenarios:
         until("status names the cause", PATIENCE_S, lambda: "#a-member-has-diverged" in a.run("coolbeans status")[1])
         self.put_after_reset(c)
         follow(c, follow(c, advice))
-        # The operator chooses the tubes, as in RECOVERY.md#jobs-that-were-set-aside.
+        # The operator chooses the tubes, as in operations/recovery.md#jobs-that-were-set-aside.
         follow(c, f"run 'coolbeans restore {c.member}.backup --tube diverged'")
         with a.client() as client:
             client.watch("diverged")
@@ -173,7 +173,7 @@ class Scenarios:
         self.check_repaired("rejoined")
 
     def reset_majority(self):
-        """The operator keeps the jobs of the outvoted member, as in RECOVERY.md#a-member-has-diverged."""
+        """The operator keeps the jobs of the outvoted member, as in operations/recovery.md#a-member-has-diverged."""
         a, b, c = self.hosts
         before = dict(self.jobs)
         self.jobs = before | self.fork("outvoted")

@@ -2,7 +2,7 @@
 """Every procedure of the page on backups, on three hosts. After each restore or recovery the jobs are compared."""
 # runs: docs/operations/backup.md#back-up #schedule-backups:1,2,3 #verify #restore:1,2 #without-a-leader
 # runs: docs/reference/restore.md#tube-policies
-# runs: docs/RECOVERY.md#lost-quorum #restore-to-a-new-cluster #salvage-a-corrupt-data-directory
+# runs: docs/operations/recovery.md#lost-quorum #restore-to-a-new-cluster #salvage-a-corrupt-data-directory
 
 import hosts
 from cbtest import manual, repairs
@@ -80,7 +80,7 @@ def new_cluster(a, b, c):
     for host in b, c:
         host("systemctl stop coolbeans-node")
     a("cp /var/lib/coolbeans-backups/hour-* jobs.backup")
-    start_the_new_cluster(a.follow("RECOVERY.md#restore-to-a-new-cluster"), a, b, c)
+    start_the_new_cluster(a.follow("operations/recovery.md#restore-to-a-new-cluster"), a, b, c)
     a("mv jobs.backup earlier.backup")
     check_jobs(c)
 
@@ -91,7 +91,7 @@ def lost_quorum(a, b, c):
         host("systemctl stop coolbeans-node")
     a.follow("operations/backup.md#without-a-leader")
     check(f"{len(jobs)} jobs" in a("coolbeans verify jobs.backup"), "the backup of the stopped node")
-    start_the_new_cluster(a.follow("RECOVERY.md#lost-quorum", typed="yes\n"), a, b, c)
+    start_the_new_cluster(a.follow("operations/recovery.md#lost-quorum", typed="yes\n"), a, b, c)
     check_jobs(b)
 
 
@@ -100,7 +100,8 @@ def salvage(a, b, c):
         host("systemctl stop coolbeans-node")
     database = a.root / DATA[1:] / "state/db/data.mdb"
     database.write_bytes(database.read_bytes().replace(VICTIM, VICTIM.upper()))
-    printed = a.follow("RECOVERY.md#salvage-a-corrupt-data-directory", typed="yes\n", codes={"--salvage": [1]})
+    printed = a.follow("operations/recovery.md#salvage-a-corrupt-data-directory", typed="yes\n",
+                       codes={"--salvage": [1]})
     start_the_new_cluster(printed, a, b, c)
     del jobs[max(jobs)]
     check_jobs(a)

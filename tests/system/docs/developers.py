@@ -19,7 +19,7 @@
 # runs: docs/reference/policies.md
 # runs: docs/reference/schedules.md
 # runs: docs/operations/namespaces.md#work-inside-a-namespace
-# runs: docs/INSTALL.md#without-systemd
+# runs: docs/operations/install.md#without-systemd
 
 import contextlib
 import json
@@ -123,7 +123,8 @@ def without_systemd(options):
         before = f"""export HOME={c.dir}; cd; trap 'kill $(jobs -p); wait' EXIT
                      coolbeans cluster new prod --dir . n1=127.0.0.1\n"""
         after = "\nuntil coolbeans status; do sleep 0.1; done; coolbeans put emails hello"  # the daemons start
-        manual.follow("docs/INSTALL.md#without-systemd", lambda script: shell.run(c, before + script + after))
+        manual.follow("docs/operations/install.md#without-systemd",
+                      lambda script: shell.run(c, before + script + after))
 
 
 def retries(options):

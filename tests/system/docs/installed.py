@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""`cmake --install` lays down every page of the manual, and all links of that copy work."""
+"""`cmake --install` lays down every page of the manual, and its links and those of released programs work."""
 
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -20,6 +21,8 @@ def the_installed_manual(options):
         packaged = (ROOT / "deploy/debian/coolbeans.install").read_text().split()
         folders = [f"usr/{path.relative_to(prefix)}" for path in manual.iterdir() if path.is_dir()]
         testing.equal([folder for folder in folders if folder not in packaged], [], "folders that the package lacks")
+        released = re.findall(r"^\w+/(\S+)", (ROOT / "tests/lint/released_links.txt").read_text(), re.M)
+        (manual / "released.md").write_text("".join(f"[a]({link})\n" for link in released))
         subprocess.run([sys.executable, ROOT / "tests/lint/links.py", manual], check=True)
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Jobs move from Debian's beanstalkd service to a cluster, back, and in again through the binlog, by the manual."""
-# runs: docs/MIGRATION.md#first-check-whether-beanstalkd-has-a-binlog #live-migration:1,2,3,4 #import-a-binlog:1,2
+# runs: docs/operations/migration.md#first-check-whether-beanstalkd-has-a-binlog #live-migration:1,2,3,4
+# runs: docs/operations/migration.md#import-a-binlog:1,2
 # runs: docs/operations/export.md#export-the-jobs:1,2
 
 import re
@@ -9,7 +10,7 @@ import hosts
 from cbtest.jobs import SETTINGS, populate, read_jobs, same_jobs
 from cbtest.testing import check, equal, until
 
-LIVE = "MIGRATION.md#live-migration"
+LIVE = "operations/migration.md#live-migration"
 PROXY_PORT = 11400
 jobs = {}
 
@@ -26,7 +27,7 @@ def live(a):
         until("the closed connection's jobs are ready", 60, lambda: client.stats()["current-jobs-reserved"] == 0)
         jobs.update(read_jobs(client, ids))
         client.pause_tube("mail", 3600)
-    printed = a.follow("MIGRATION.md#first-check-whether-beanstalkd-has-a-binlog")
+    printed = a.follow("operations/migration.md#first-check-whether-beanstalkd-has-a-binlog")
     equal(printed.split()[-1], "0", "the binlog index of Debian's default")
     hosts.install_cluster([a])
     a(f"echo 'port = {PROXY_PORT}' >>/etc/coolbeans/proxy.conf; systemctl enable --now coolbeans-proxy")
@@ -49,8 +50,8 @@ def import_the_binlog(a):
     """Into a new cluster, where the jobs keep their ids."""
     a("systemctl stop coolbeans-node coolbeans-proxy; rm -r /var/lib/coolbeans/node/* /var/lib/coolbeans-proxy/*")
     a("systemctl start coolbeans-node coolbeans-proxy")
-    a.follow("MIGRATION.md#import-a-binlog", 1)
-    a.follow("MIGRATION.md#import-a-binlog", 2, replace={"/var/lib/beanstalkd": "/var/lib/beanstalkd-new"})
+    a.follow("operations/migration.md#import-a-binlog", 1)
+    a.follow("operations/migration.md#import-a-binlog", 2, replace={"/var/lib/beanstalkd": "/var/lib/beanstalkd-new"})
     check_jobs(a, PROXY_PORT)
 
 

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Daily operation and troubleshooting by the manual, on five hosts. tests/package/operate.sh runs the rest."""
 # runs: README.md#three-hosts
-# runs: docs/OPERATIONS.md#check-health:1,2,3 #maintenance:1,2,3
+# runs: docs/operations/routine.md#check-health:1,2,3 #maintenance:1,2,3
 # runs: docs/operations/members.md#grow-and-shrink:1,2 #change-a-hosts-address
-# runs: docs/TROUBLESHOOTING.md#troubleshooting #no-leader
-# runs: docs/RECOVERY.md#a-member-has-lost-its-data
+# runs: docs/operations/troubleshooting.md#troubleshooting #no-leader
+# runs: docs/operations/recovery.md#a-member-has-lost-its-data
 # runs: docs/reference/limits.md#disk-space
-# runs: docs/SECURITY.md#bundles:1,2
+# runs: docs/operations/tls.md#bundles:1,2
 
 import json
 import shutil
@@ -36,28 +36,28 @@ def set_up(a, b, c, *_):
 
 def check_health(a, b, *_):
     hosts.lead(a)
-    a.follow("TROUBLESHOOTING.md#troubleshooting", codes={"doctor": [0, 1]})  # a busy test host may have a slow disk
-    a.follow("OPERATIONS.md#check-health", 1)
+    a.follow("operations/troubleshooting.md#troubleshooting", codes={"doctor": [0, 1]})  # the disk may be slow
+    a.follow("operations/routine.md#check-health", 1)
     b("sed -i 's/^http = .*/http = :11303/' /etc/coolbeans/node.conf")
-    a.follow("OPERATIONS.md#check-health", 2, codes={"doctor": [1]})
+    a.follow("operations/routine.md#check-health", 2, codes={"doctor": [1]})
     b("coolbeans stop-safely n2 --restart")
-    check("coolbeans-node" in a.follow("OPERATIONS.md#check-health", 3), "the journal has no line of the node")
+    check("coolbeans-node" in a.follow("operations/routine.md#check-health", 3), "the journal has no line of the node")
 
 
 def maintenance(a, *_):
-    a.follow("OPERATIONS.md#maintenance", 1)
-    a.follow("OPERATIONS.md#maintenance", 2)
+    a.follow("operations/routine.md#maintenance", 1)
+    a.follow("operations/routine.md#maintenance", 2)
     equal(a.run("systemctl is-active coolbeans-node")[1], "inactive\n", "the node")
-    a.follow("OPERATIONS.md#maintenance", 3)
+    a.follow("operations/routine.md#maintenance", 3)
     hosts.wait_healthy(a)
     a.follow("reference/limits.md#disk-space")
 
 
 def operator_elsewhere(a, _b, _c, d, _e):
-    a.follow("SECURITY.md#bundles", 1)
+    a.follow("operations/tls.md#bundles", 1)
     shutil.copy(a.cwd / "prod/admin.bundle", d.cwd)
     d("apt install ./coolbeans_*.deb")
-    check("n3" in d.follow("SECURITY.md#bundles", 2), "the status lacks the members")
+    check("n3" in d.follow("operations/tls.md#bundles", 2), "the status lacks the members")
     d("rm -r ~/.config/coolbeans")
 
 
@@ -66,7 +66,7 @@ def no_leader(a, b, c, *_):
     for host in b, c:
         host("systemctl stop coolbeans-node")
     a.wait_for("! coolbeans status")
-    a.follow("TROUBLESHOOTING.md#no-leader", codes={"doctor": [3]})
+    a.follow("operations/troubleshooting.md#no-leader", codes={"doctor": [3]})
     for host in b, c:
         host("systemctl start coolbeans-node")
     hosts.wait_healthy(a)
@@ -77,7 +77,7 @@ def dead_disk(a, b, *_):
     for damage in "rm -r /var/lib/coolbeans/node/*", "truncate -s 100 /var/lib/coolbeans/node/state/db/data.mdb":
         b(f"systemctl stop coolbeans-node; {damage}")
         b.run("systemctl start coolbeans-node")
-        b.follow("RECOVERY.md#a-member-has-lost-its-data")
+        b.follow("operations/recovery.md#a-member-has-lost-its-data")
         hosts.wait_healthy(a)
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """With the packages, the commands that the programs print repair a cluster and keep all jobs."""
-# runs: docs/RECOVERY.md#jobs-that-were-set-aside
+# runs: docs/operations/recovery.md#jobs-that-were-set-aside
 
 import hosts
 from cbtest import repairs
@@ -23,7 +23,7 @@ def jobs_that_were_set_aside(a, b, _c):
     before = a.job_count()
     b.stop()
     aside = b("coolbeans set-aside n2 --data-dir /var/lib/coolbeans/node").split("--data-dir ")[1].split("'")[0]
-    b.follow("RECOVERY.md#jobs-that-were-set-aside", replace={"ASIDE": aside})
+    b.follow("operations/recovery.md#jobs-that-were-set-aside", replace={"ASIDE": aside})
     equal(a.job_count(), before + 1, "jobs")
 
 

@@ -2,7 +2,7 @@
 """The manual's example files are valid, and its table of host sizes agrees with the node."""
 # runs: docs/reference/configuration.md
 # runs: docs/operations/monitoring.md#write-your-own-queries #prometheus:2
-# runs: docs/KUBERNETES.md#scale-your-workers
+# runs: docs/operations/kubernetes.md#scale-your-workers
 # runs: docs/operations/namespaces.md#add-the-listeners
 
 import json
@@ -28,7 +28,8 @@ def scaling_test(paused, throttled, jobs):
               'tube_paused{tube="emails",': paused, 'tube_throttled{tube="emails",reason="rate",': throttled}
     return {"interval": "1m",
             "input_series": [{"series": f'coolbeans_{s}instance="a"}}', "values": str(v)} for s, v in series.items()],
-            "promql_expr_test": [{"expr": manual.block("docs/KUBERNETES.md#scale-your-workers").text, "eval_time": "1m",
+            "promql_expr_test": [{"expr": manual.block("docs/operations/kubernetes.md#scale-your-workers").text,
+                                  "eval_time": "1m",
                                   "exp_samples": [{"labels": "{}", "value": jobs}]}]}
 
 

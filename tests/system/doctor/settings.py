@@ -88,7 +88,8 @@ def an_unfinished_migration(options):
         c.start_all()
         finding = expect(c, "migration_unfinished proxy")["migration_unfinished"]
         advice = f"coolbeans migrate finish {old.address}"
-        check(advice in finding["fix"] and finding["see"] == "TROUBLESHOOTING.md#an-unfinished-migration", finding)
+        check(advice in finding["fix"] and finding["see"] == "operations/troubleshooting.md#an-unfinished-migration",
+              finding)
         for command in ("clear", "default", "--yes"), ("backup", "/dev/null"):
             warning = c.tool(*command, c.via_nodes).stderr
             check(advice in warning, warning)

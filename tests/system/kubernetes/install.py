@@ -5,7 +5,7 @@ No pod runs here; lifecycle.py runs them. The definitions of the custom resource
 names a folder with those of cert-manager and the Prometheus Operator.
 """
 
-# runs: docs/KUBERNETES.md#tls-from-cert-manager #a-proxy-as-a-sidecar #metrics
+# runs: docs/operations/kubernetes.md#tls-from-cert-manager #a-proxy-as-a-sidecar #metrics
 
 import json
 import os
@@ -16,7 +16,7 @@ from control_plane import ControlPlane
 from cbtest import lab, manual
 from cbtest.testing import check, equal, until
 
-PAGE = "docs/KUBERNETES.md#"
+PAGE = "docs/operations/kubernetes.md#"
 CUSTOM = [("cert-manager.io", "Certificate"), ("cert-manager.io", "Issuer"),
           ("monitoring.coreos.com", "ServiceMonitor")]
 UPGRADES = [

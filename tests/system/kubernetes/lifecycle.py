@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Follows docs/KUBERNETES.md with helm, a real API server and its controllers, and pods in network namespaces.
+"""Follows the Kubernetes guide with helm, a real API server and its controllers, and pods in network namespaces.
 
 Under load, no job is lost and no put waits more than 3 s. Every new pod has a new address, which DNS reports 5 s late.
 """
 
-# runs: docs/KUBERNETES.md#install:1,2,3 #upgrade #grow-and-shrink:1,2,3 #backups
-# runs: docs/RECOVERY.md#kubernetes:1,2,3,4,5
+# runs: docs/operations/kubernetes.md#install:1,2,3 #upgrade #grow-and-shrink:1,2,3 #backups
+# runs: docs/operations/recovery.md#kubernetes:1,2,3,4,5
 
 import contextlib
 import json
@@ -25,8 +25,8 @@ from cbtest.bundles import days_ago
 from cbtest.load import Load
 from cbtest.testing import check, equal, say, until
 
-PAGE = "docs/KUBERNETES.md#"
-RECOVERY = "docs/RECOVERY.md#kubernetes"
+PAGE = "docs/operations/kubernetes.md#"
+RECOVERY = "docs/operations/recovery.md#kubernetes"
 PUT_LIMIT_S = 3
 DNS_LAG_S = 5
 CERTIFICATE_S = 120

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """import, restore and export with --namespace move one application's jobs, each once, and change nothing else."""
-# runs: docs/MIGRATION.md#move-a-beanstalkd-into-a-namespace
+# runs: docs/operations/migration.md#move-a-beanstalkd-into-a-namespace
 # runs: docs/operations/backup.md#restore-one-namespace
 
 import contextlib
@@ -81,7 +81,7 @@ def two_beanstalkds_move_in_and_one_is_restored(options):
             c.kill(name)
             equal({job["state"] for job in jobs[ns].values() if job["tube"] == "default"},
                   {"ready", "delayed", "buried"}, "the states in `default`")
-        c.follow("MIGRATION.md#move-a-beanstalkd-into-a-namespace")
+        c.follow("operations/migration.md#move-a-beanstalkd-into-a-namespace")
         usage = c.tool.json("namespace", "list", c.via_nodes)["namespaces"]
         equal({row["name"]: row["jobs"] for row in usage if row["name"]}, {ns: len(jobs[ns]) for ns in jobs}, "usage")
         shop, blog, blog_ids = c.app("shop"), c.app("blog"), read_map(c.dir / "blog.ids")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Follows docs/SERVE.md: `coolbeans serve` takes over from a beanstalkd, and grows from loopback to three hosts."""
+"""As in its guide, `coolbeans serve` takes over from a beanstalkd, and grows from loopback to three hosts."""
 
-# runs: docs/SERVE.md#start:1,2 #grow-to-three:1,2
+# runs: docs/operations/serve.md#start:1,2 #grow-to-three:1,2
 
 import shlex
 
@@ -20,7 +20,7 @@ def grow(net, uses_tls):
         c.tool.env["COOLBEANS_IDENTITY"] = c.dir / "shop/admin.bundle"
 
     def start(name, section):
-        line = manual.block(f"docs/SERVE.md#{section}").text.replace("--name n1", f"--name {name}")
+        line = manual.block(f"docs/operations/serve.md#{section}").text.replace("--name n1", f"--name {name}")
         line = line.replace("/var/lib/beanstalkd", shlex.quote(str(c.dir / name)))
         line = line.replace("--insecure", shlex.quote(f"--tls-cert={c.dir}/shop/{name}.bundle")) if uses_tls else line
         serve.start(c, name, *shlex.split(line), program=(), host=hosts[name])
@@ -32,7 +32,7 @@ def grow(net, uses_tls):
                 until("fault tolerance", 30, lambda: c.tool.json("status", code=None, host=hosts[name])["survives"])
             done = c.tool(*shlex.split(line)[1:], code=None, host=hosts[name], **how)
             return done.returncode, done.stderr + done.stdout
-        manual.follow(f"docs/SERVE.md#{section}", run, 2)
+        manual.follow(f"docs/operations/serve.md#{section}", run, 2)
 
     with c.beanstalkd("n1") as client:
         jobs = {client.put(b"old"): b"old"}

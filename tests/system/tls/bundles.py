@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of docs/SECURITY.md create a cluster, grow it, renew its certificates and change its CA under load.
+"""The commands of the TLS guide create a cluster, grow it, renew its certificates and change its CA under load.
 A wrong bundle changes nothing."""
 
 import signal

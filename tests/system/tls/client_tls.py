@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """TLS on the proxy's beanstalkd port: with and without client certificates, through reloads and restarts."""
-# runs: docs/SECURITY.md#revoke-an-applications-certificate
+# runs: docs/operations/tls.md#revoke-an-applications-certificate
 
 import http.client
 import random
@@ -149,7 +149,7 @@ def a_revoked_certificate_and_a_removed_ca(options):
         (proxy.dir / "index").touch()
         (proxy.dir / "ca.cnf").write_text("[ca]\ndefault_ca=c\n[c]\ndatabase=index\ncertificate=ca.crt\n"
                                           "private_key=ca.key\ndefault_md=sha256\ndefault_crl_days=9\n")
-        subprocess.run(["sh", "-ec", manual.block("docs/SECURITY.md#revoke-an-applications-certificate").text],
+        subprocess.run(["sh", "-ec", manual.block("docs/operations/tls.md#revoke-an-applications-certificate").text],
                        cwd=proxy.dir, check=True, capture_output=True)
         (proxy.dir / "clients.pem").replace(trusted)
         proxy.reload()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A revoked name loses all its bundles and connections, others notice nothing, and `doctor` shows what is left."""
-# runs: docs/SECURITY.md#revoke-a-bundle:1,2 #undo-a-revocation:1,2
+# runs: docs/operations/tls.md#revoke-a-bundle:1,2 #undo-a-revocation:1,2
 
 import os
 import shutil
@@ -11,7 +11,7 @@ from cbtest.bundles import SOON_S
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
-PAGE = "docs/SECURITY.md#revoke-a-bundle"
+PAGE = "docs/operations/tls.md#revoke-a-bundle"
 CHECKS = ("revocation_", "several_cas")
 
 
@@ -122,7 +122,7 @@ def the_quorum_is_kept(options):
             c.tls.install(host, "--force", bundle=both)
             c.wait_for_line(host, "tls.reloaded", "revoked=3")
         until("the outage", SOON_S, lambda: c.tool("status", c.via_nodes, code=None).returncode == 3)
-        page = "docs/SECURITY.md#undo-a-revocation"
+        page = "docs/operations/tls.md#undo-a-revocation"
         follow(c, 1, {r"\bprod\b": "shop", "n1=a": c.members("n1"), "n2=b": c.members("n2")}, page)
         for host in c.names:
             follow(c, 2, {"sudo ": "", "/etc/": f"{host}/etc/", "n1.bundle": f"shop/{host}.bundle --root {host}"}, page)

@@ -156,7 +156,8 @@ static bool may_replace(const struct backup_run *r, const struct draft *file, ti
         return CB_FAIL(
             r->error,
             "%s is ahead of the cluster, which may have been reset to snapshots; nothing was "
-            "changed. See RECOVERY.md#vm-snapshots, then move the file, or add --overwrite",
+            "changed. See operations/recovery.md#vm-snapshots, then move the file, or add "
+            "--overwrite",
             r->operand);
     }
     return !is_good ||

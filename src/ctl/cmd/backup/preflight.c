@@ -56,7 +56,7 @@ read_reply(const struct wire_status *s, uint64_t cluster, uint64_t id, struct fi
         f->has_leader = is_ours;
         f->advice =
             "If the cluster was already recovered there, set this node's data aside and add "
-            "it, as in RECOVERY.md#two-clusters";
+            "it, as in operations/recovery.md#two-clusters";
         (void)snprintf(f->text, TEXT_MAX, "a node of the running cluster %016" PRIx64 " replies",
                        s->cluster);
     } else {
@@ -142,13 +142,14 @@ check_quorum(const struct preflight *c, const struct finding *found, struct cb_b
     if (c->survivor->has_diverged) {
         return CB_FAIL(
             error, "a majority is left, with other jobs than this member's; nothing was changed. "
-                   "To choose between them, see RECOVERY.md#a-member-has-diverged");
+                   "To choose between them, see operations/recovery.md#a-member-has-diverged");
     }
-    return CB_FAIL(error, "a majority is left, so recovery is not needed; %s",
-                   c->can_start
-                       ? "start this node, and use 'coolbeans member replace' for lost members. If "
-                         "'coolbeans status' reports different histories, stop all nodes first"
-                       : "rebuild this member, as in RECOVERY.md#a-member-has-lost-its-data");
+    return CB_FAIL(
+        error, "a majority is left, so recovery is not needed; %s",
+        c->can_start
+            ? "start this node, and use 'coolbeans member replace' for lost members. If "
+              "'coolbeans status' reports different histories, stop all nodes first"
+            : "rebuild this member, as in operations/recovery.md#a-member-has-lost-its-data");
 }
 
 static bool

@@ -53,7 +53,7 @@ static void print_result(struct backup_run *r, const char *aside)
                   aside);
     cb_advice_append(out, &a,
                      "It may hold jobs that exist nowhere else. To save them, {save jobs}.\n"
-                     "RECOVERY.md#jobs-that-were-set-aside shows how to load them.\n");
+                     "operations/recovery.md#jobs-that-were-set-aside shows how to load them.\n");
 }
 
 static bool move_data(struct backup_run *r, const struct place *place)

@@ -24,8 +24,8 @@
 #define QUOTA_USED_PERCENT 95
 
 #define X(name, severity, section, why, fix)                                                       \
-    static const struct doctor_check check_##name = {#name, severity,                              \
-                                                     "TROUBLESHOOTING.md#" section, why, fix};
+    static const struct doctor_check check_##name = {                                              \
+        #name, severity, "operations/troubleshooting.md#" section, why, fix};
 #include "ctl/cmd/health/doctor_check.def"
 #undef X
 

@@ -228,7 +228,7 @@ static bool apply(struct install *in, const struct install_daemon *d)
     if (d->is_port_claimed) {
         printf("coolbeans-proxy was not started, because beanstalkd or another program has its "
                "port. Set another port in %s and run 'sudo systemctl enable --now "
-               "coolbeans-proxy'. MIGRATION.md shows how to move beanstalkd's jobs.\n",
+               "coolbeans-proxy'. operations/migration.md shows how to move beanstalkd's jobs.\n",
                d->conf_path.text);
         return true;
     }

@@ -28,7 +28,7 @@ static bool check_ca(const struct install *in, const struct install_daemon *d)
         return CB_FAIL(in->error,
                        "this host's %s trusts another CA than the bundle's. To keep the cluster, "
                        "also if its CA directory is lost, follow \"Changing the CA\" in "
-                       "SECURITY.md. To move this host to another cluster, add --fresh",
+                       "operations/tls.md. To move this host to another cluster, add --fresh",
                        tls_role_name(d->role));
     }
     return true;
@@ -88,8 +88,9 @@ static bool refuse(const struct install *in, const struct install_data *data)
                       install_current(node, "name").value, install_bundled(node, "name").value);
     }
     if (data->is_known && data->members == 1) {
-        cb_buf_append_str(in->error,
-                          ". To keep the jobs, follow \"From one host to three\" in INSTALL.md");
+        cb_buf_append_str(
+            in->error,
+            ". To keep the jobs, follow \"From one host to three\" in operations/install.md");
     } else if (!node->has_tls && has_bundles_name(node)) {
         cb_buf_append_str(in->error, ". To keep its cluster and enable TLS, add --tls-mode allow");
     }

@@ -85,7 +85,7 @@ static bool keeps_quorum(const struct install *in,
         cb_buf_printf(in->error,
                       "nothing was changed: %s revokes %.*s, which leaves %u of %u voters running, "
                       "and no quorum. Start or replace members first, or follow \"Undo a "
-                      "revocation\" in SECURITY.md. To stop the cluster anyway, add --force",
+                      "revocation\" in operations/tls.md. To stop the cluster anyway, add --force",
                       in->bundle_path, CTL_TEXT(cb_buf_span(&names)), running - revoked, voters);
     }
     cb_buf_fini(&names);

@@ -443,7 +443,7 @@ static void different_histories_are_not_blamed_on_the_network(void **state)
     n1->serving = false;
     strcpy(n2->not_ready, CB_RECOVERY_OTHER_HISTORY);
     ctl_repair_quorum(&facts.status, &fix);
-    assert_non_null(strstr(text_of(&fix), "RECOVERY.md#a-member-has-diverged"));
+    assert_non_null(strstr(text_of(&fix), "operations/recovery.md#a-member-has-diverged"));
     cb_buf_fini(&fix);
 }
 
