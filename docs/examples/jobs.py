@@ -31,6 +31,6 @@ while True:
         # The exception comes first, because a text is cut at 4 KiB.
         queue.put(f"error {job.id} {e!r}\n{traceback.format_exc()}")
         queue.use("emails")
-        queue.release(job)
+        queue.release(job, queue.stats_job(job)["pri"])
     else:
         queue.delete(job)
