@@ -2,10 +2,12 @@
 
 #include "common/base/cb_command.h"
 #include "common/base/cb_math.h"
+#include "common/base/cb_namespace.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_tubes.h"
 
 #define POLL_MS 30000 /* a worker that polls sleeps for less */
+#define CRON_MS 75000 /* a worker that is started each minute returns sooner */
 #define MINUTE_MS 60000
 #define MANY_JOBS 10   /* fewer may be chance */
 #define FEW_RESERVES 3 /* a running job with more is likely to fail again */
@@ -61,6 +63,14 @@ static enum ctl_concern judge_backlog(const struct wire_tube_row *t)
                : CTL_NOTICE;
 }
 
+/* A watcher may be busy in another tube. Producers watch `default` too, so that tells nothing. */
+static bool has_worker(const struct wire_tube_row *t)
+{
+    return t->reserved > 0 || t->flow.is_worker_active ||
+           (t->watching > 0 && !cb_span_eq(cb_namespace_strip(cb_namespace_of(t->name), t->name),
+                                           cb_span_str("default")));
+}
+
 /* The first rule that matches is the cause. */
 static struct cause judge_waiting(const struct wire_tube_row *t)
 {
@@ -74,9 +84,9 @@ static struct cause judge_waiting(const struct wire_tube_row *t)
     if (f->suspect.role == WIRE_SUSPECT_LOOPS) {
         return (struct cause){CTL_TUBE_LOOPING, CTL_TROUBLE};
     }
-    if (has_work && t->reserved == 0 && !f->is_worker_active &&
-        ctl_diagnosis_idle_ms(t) >= POLL_MS) {
-        return (struct cause){CTL_TUBE_NO_WORKERS, CTL_TROUBLE};
+    if (has_work && ctl_diagnosis_idle_ms(t) >= POLL_MS && !has_worker(t)) {
+        bool may_return = f->quiet_ms != 0 && ctl_diagnosis_idle_ms(t) < CRON_MS;
+        return (struct cause){CTL_TUBE_NO_WORKERS, may_return ? CTL_NOTICE : CTL_TROUBLE};
     }
     if (blocker != CTL_TROUBLE && t->reserved > 0 && f->quiet_ms >= MINUTE_MS) {
         return (struct cause){CTL_TUBE_HELD, by_age};

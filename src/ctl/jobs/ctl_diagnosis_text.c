@@ -234,6 +234,9 @@ append_command(struct cb_buf *out, const struct wire_tube_row *t, const struct w
 void ctl_diagnosis_advice(struct cb_buf *out, const struct wire_tube_row *t)
 {
     const struct wording *w = wording_of(t);
+    if (t->flow.is_full && w != &wordings[CTL_TUBE_OK]) {
+        cb_buf_printf(out, "%s. ", wordings[CTL_TUBE_OK].advice);
+    }
     if (w != NULL) {
         cb_buf_printf(out, w == &wordings[CTL_TUBE_PAUSED] ? "%s: " : "%s. See: ", w->advice);
         append_command(out, t, w);

@@ -186,10 +186,11 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
     CB_ASSERT(index > m->index);
     uint64_t before_ns = m->now_ns;
     begin_entry(m, index, entry);
-    if (entry->n_items > 0 && entry->items[0].kind == JSM_ITEM_RESUME) {
+    bool is_resume = entry->n_items > 0 && entry->items[0].kind == JSM_ITEM_RESUME;
+    if (is_resume) {
         resume_all(m); /* before the timers, or a TTR could end during the failover */
-        jsm_activity_leader_begins(m, m->now_ns - before_ns);
     }
+    jsm_activity_entry_begins(m, is_resume, m->now_ns - before_ns);
     run_due_work(m);
     uint32_t n_opens = 0;
     for (uint32_t i = 0; i < entry->n_items; i++) {

@@ -120,12 +120,15 @@ static void start_measuring(struct jsm_tube *t)
 
 /* ---- measuring ---- */
 
-/* Workers stay connected through a quick failover, so it must not hide a stuck tube. */
-void jsm_activity_leader_begins(struct jsm *m, uint64_t gap_ns)
+/* Workers stay connected through a quick failover, so it must not hide a stuck tube. RESUME repeats
+ * the last timestamp, so the entry after it shows how long the outage was. */
+void jsm_activity_entry_begins(struct jsm *m, bool is_resume, uint64_t gap_ns)
 {
-    if (gap_ns >= RECONNECT_NS || m->activities->elected_ns == 0) {
-        m->activities->elected_ns = m->now_ns;
+    struct jsm_activities *all = m->activities;
+    if ((is_resume || all->follows_resume) && (gap_ns >= RECONNECT_NS || all->elected_ns == 0)) {
+        all->elected_ns = m->now_ns;
     }
+    all->follows_resume = is_resume;
 }
 
 static void start_period(struct jsm *m, struct jsm_activity *a)
@@ -227,10 +230,6 @@ void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns)
     if (a != NULL) {
         a->worker_session = j->holder->session->id;
         a->worker_conn = j->holder->number;
-        /* Releases with a delay are how workers wait for something, so they make no loop. */
-        if (j->reserves >= JSM_LOOP_RESERVES + (j->delay > 0 ? (uint64_t)j->releases : 0)) {
-            a->repeated_job = j->id;
-        }
     }
 }
 
@@ -260,7 +259,7 @@ void jsm_activity_run_ends(const struct jsm_job *j)
     }
 }
 
-void jsm_activity_add_failure(struct jsm_tube *t)
+static void add_failure(struct jsm_tube *t)
 {
     struct jsm_period *p = current_period(t);
     t->machine->activities->failures++;
@@ -270,10 +269,25 @@ void jsm_activity_add_failure(struct jsm_tube *t)
     }
 }
 
+void jsm_activity_job_returns(const struct jsm_job *j, bool has_failed)
+{
+    if (has_failed) {
+        add_failure(j->tube);
+    }
+    struct jsm_activity *a = j->tube->activity;
+    /* Releases with a delay are how workers wait for something, so they make no loop. */
+    uint64_t waits = j->delay > 0 ? j->releases : 0;
+    if (a != NULL && has_failed && j->reserves >= JSM_LOOP_RESERVES - 1 + waits) {
+        a->repeated_job = j->id;
+    } else if (a != NULL && a->repeated_job == j->id) {
+        a->repeated_job = 0;
+    }
+}
+
 void jsm_activity_add_reported_failure(struct jsm_tube *t, enum cb_condition condition)
 {
     if (condition == CB_CONDITION_RETRYING) {
-        jsm_activity_add_failure(t);
+        add_failure(t);
     } else {
         t->machine->activities->failures++; /* the body does not name the tube in which it ran */
     }

@@ -52,13 +52,14 @@ struct jsm_activities {
     struct cb_map ended_by_name;
     uint64_t failures;
     uint64_t elected_ns; /* the end of the last outage */
+    bool follows_resume;
 };
 
 void jsm_activities_init(struct jsm *m);
 /* All tubes must have ended. */
 void jsm_activities_fini(struct jsm *m);
-/* `gap_ns` is the time since the previous leader's last entry. */
-void jsm_activity_leader_begins(struct jsm *m, uint64_t gap_ns);
+/* `gap_ns` is the time since the previous entry. */
+void jsm_activity_entry_begins(struct jsm *m, bool is_resume, uint64_t gap_ns);
 void jsm_activity_tube_begins(struct jsm_tube *t);
 void jsm_activity_tube_ends(struct jsm_tube *t);
 /* `due_age_ns` is the job's age when it was first due. */
@@ -73,7 +74,7 @@ bool jsm_activity_has_error(const struct jsm_job *j);
 void jsm_activity_touch(struct jsm_job *j);
 void jsm_activity_run_ends(const struct jsm_job *j);
 uint64_t jsm_activity_running_ns(const struct jsm_job *j);
-void jsm_activity_add_failure(struct jsm_tube *t);
+void jsm_activity_job_returns(const struct jsm_job *j, bool has_failed);
 /* A framework has put a job whose body reports a failure. */
 void jsm_activity_add_reported_failure(struct jsm_tube *t, enum cb_condition condition);
 

@@ -466,8 +466,8 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
     if (why == JSM_BY_RELEASE && jsm_extras_of(j)->has_error != 0) {
         cause = CB_FAILURE_RELEASE;
     }
-    if (cause != 0 || (why == JSM_BY_RELEASE && jsm_activity_has_error(j))) {
-        jsm_activity_add_failure(j->tube);
+    if (cause != 0 || why == JSM_BY_RELEASE) {
+        jsm_activity_job_returns(j, cause != 0 || jsm_activity_has_error(j));
     }
     if (cause != 0) {
         jsm_failure_record(j, cause);

@@ -10,6 +10,7 @@
 #define IS(state, concern) CTL_TUBE_##state, CTL_##concern
 #define OLD(n) .ready = (n), .oldest_ready_ms = 99000
 #define OPEN(n) OLD(n), .open_ms = 99000
+#define NAME(text) .name = {(const uint8_t *)(text), sizeof(text) - 1}
 #define RUNS(n, before)                                                                            \
     .flow.quiet_ms = 1, .flow.runs = (n), .flow.earlier_ms = 60000, .flow.earlier_ready = (before)
 #define BLOCKER(s, n, why, ms)                                                                     \
@@ -38,7 +39,10 @@ static void the_first_rule_that_matches_is_the_state(CB_UNUSED void **unused)
         {IS(OK, NORMAL), {OLD(99)}}, /* an older leader */
         {IS(OK, NORMAL), {OLD(99), .open_ms = 29999}},
         {IS(OK, TROUBLE), {.flow.is_full = true}},
-        {IS(NO_WORKERS, TROUBLE), {OLD(1), .open_ms = 30000, .watching = 5}},
+        {IS(NO_WORKERS, TROUBLE), {OLD(1), .open_ms = 30000}},
+        {IS(NO_WORKERS, TROUBLE), {OPEN(1), .watching = 5, NAME("default")}},
+        {IS(NO_WORKERS, TROUBLE), {OPEN(1), .watching = 5, NAME("shop/default")}},
+        {IS(BEHIND, NOTICE), {OPEN(1), .watching = 1, NAME("mail")}},
         {IS(NO_WORKERS, TROUBLE), {OPEN(1), .buried = 99}},
         {IS(PAUSED, NOTICE), {OLD(1), .pause_left_ms = 1, .buried = 99}},
         {IS(LOOPING, TROUBLE), {OPEN(1), .flow.suspect.role = WIRE_SUSPECT_LOOPS}},
@@ -115,18 +119,20 @@ static void a_node_measures_what_the_rules_need(CB_UNUSED void **unused)
     } cases[] = {
         {IS(NO_WORKERS, TROUBLE), NULL, "+27; " PUT "tick"},
         {IS(NO_WORKERS, TROUBLE), ordered, "+27; c1> put 0 0 9 [8]; c1> put 0 0 9 x"},
-        {IS(NO_WORKERS, TROUBLE), NULL, RUN "+28"},
+        {IS(NO_WORKERS, NOTICE), NULL, RUN "+60"},
+        {IS(NO_WORKERS, TROUBLE), NULL, RUN "+73"},
         {IS(OK, NORMAL), NULL, "+40; " RUN "c2> close"},
         {IS(OK, NORMAL), NULL, "+600; resume"},
         {IS(NO_WORKERS, TROUBLE), NULL, "+600; resume; +12"},
-        {IS(NO_WORKERS, TROUBLE), NULL, "resume; +600; tick; resume"},
+        {IS(NO_WORKERS, TROUBLE), NULL, "resume; tick; +600; tick; resume; tick"},
+        {IS(OK, NORMAL), NULL, "resume; tick; resume; +600; tick"},
         {IS(OK, NORMAL), NULL, "c1> pause-tube default 600; +600"},
         {IS(OK, NORMAL), NULL, RUN "c1> delete 2; c2> reserve; c2> bury 3 0; +600; c1> kick 1"},
         {IS(BEHIND, NOTICE), NULL, RUN "c1> use b; " PUT "c2> reserve-job 4; +600"},
         {IS(BEHIND, NOTICE), NULL, RUN "c1> use b; " PUT "c2> reserve-job 4; +600; c2> delete 4"},
         {IS(HELD, NOTICE), NULL, "c2> reserve; +57; c2> touch 1"},
         {IS(LIMITED, NOTICE), rate, RUN "+600"},
-        {IS(NO_WORKERS, TROUBLE), rate, RUN "+600; +27"},
+        {IS(NO_WORKERS, NOTICE), rate, RUN "+600; +27"},
         {IS(LIMITED, NOTICE), POLICY(KEY(CONCURRENCY) = N(1)), "c2> reserve; +600; c2> delete 1"},
         {IS(GROUPS_CLOSED, NOTICE), gated, RUN "+500"},
         {IS(LIMITED, NOTICE), gated, RUN "+600"},
@@ -138,6 +144,8 @@ static void a_node_measures_what_the_rules_need(CB_UNUSED void **unused)
         {IS(LOOPING, TROUBLE), NULL, FAILS("0") "c2> close"},
         {IS(FAILED, NOTICE), NULL, FAILS("0") "c2> bury 1 0"},
         {IS(OK, NORMAL), NULL, FAILS("5") "tick"},
+        {IS(OK, NORMAL), POLICY(KEY(COUNT_RELEASES) = N(1)),
+         "c3> reserve-job 1; c3> touch 1; c3> close; " FAILS("0") "tick"},
         {IS(OK, NORMAL), cap, "tick"},
         {IS(HELD, TROUBLE), cap, PUT "c2> reserve; +600"},
         {IS(OK, TROUBLE), cap, PUT RUN "tick"},
