@@ -271,10 +271,11 @@ def a_burst_and_a_stop_drop_nothing(options):
         since = finished(c, "default")["complete_since_ms"]
         for _ in range(count // 2000):
             last = max(int(words[1]) for words, _ in client.pipelined([b"put 0 3600 60 100\r\n" + bytes(100)] * 2000))
-            show(c, last)  # the history has stored them
+            # While the history is busy, `show` gives the job without its steps.
+            until("the stored puts", 60, lambda: "timeline" in show(c, last))
         keep(c, "other", "keep=1h")
         equal(client.kick(count), count, "kicked jobs")
-        until("the last kick", 60, lambda: len(show(c, last)["timeline"]) == 2)
+        until("the last kick", 60, lambda: len(show(c, last).get("timeline", [])) == 2)
         list(client.pipelined(b"delete %d" % (last - n) for n in range(2000)))
         equal(c.counter("n1", "history_dropped"), 0, "dropped steps")
         c.stop("n1")
