@@ -209,5 +209,5 @@ class Bench(Entry):
         check(left == 0 or any(result.code == KILLED for result in results), f"{left} jobs are left in {tubes}")
 
 
-ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, PauseGroup, Clear, Dashboard,
-           DashboardRetry, Bench]
+ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, PauseGroup, Clear,
+           Dashboard, DashboardRetry, Bench]
