@@ -561,7 +561,8 @@ _Noreturn void node_run(struct node_options *options)
     n->clock = cb_clock_system();
     make_loop(n);
     take_ports(n);
-    node_prepare_service(n, memory_limit_of(options));
+    uint64_t memory_limit = memory_limit_of(options);
+    node_prepare_service(n, memory_limit);
     n->is_loading = true;
     loop_run_beside(&n->loop, load, n); /* so that /livez replies meanwhile */
     n->is_loading = false;
@@ -569,7 +570,7 @@ _Noreturn void node_run(struct node_options *options)
         reload(n);
     }
     CB_ASSERT(uv_prepare_start(&n->before_sleep, on_before_sleep) == 0);
-    node_start_service(n, memory_limit_of(n->options));
+    node_start_service(n, memory_limit);
     start_upkeep(n);
     say_ready(n);
     members_start(n->members); /* open_log follows */

@@ -165,33 +165,28 @@ static void work(void *data, void (*run)(void *arg), void (*done)(void *arg), vo
             cb_free, cb_memdup(&w, sizeof w));
 }
 
-static void stream_send(void *data, void *owner, const struct wire_to_proxy *message)
+static void stream_send(void *owner, const struct wire_to_proxy *message)
 {
-    (void)data;
     sim_stream_down(owner, message);
 }
 
-static bool stream_can_send(void *data, void *owner)
+static bool stream_can_send(void *owner)
 {
-    (void)data;
     return sim_stream_node_can_send(owner);
 }
 
-static void stream_end(void *data, void *owner, enum proposer_end why, const char *text)
+static void stream_end(void *owner, enum proposer_end why, const char *text)
 {
-    (void)data;
     sim_stream_end(owner, why, text);
 }
 
-static void stream_set_reading(void *data, void *owner, bool on)
+static void stream_set_reading(void *owner, bool on)
 {
-    (void)data;
     sim_stream_set_reading(owner, on);
 }
 
-static uint64_t stream_silent_ns(void *data, void *owner)
+static uint64_t stream_silent_ns(void *owner)
 {
-    (void)data;
     return sim_stream_silent_ns(owner);
 }
 

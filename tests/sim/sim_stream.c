@@ -64,7 +64,7 @@ static void node_forgets(struct sim_stream *st)
         struct proposer_stream *p = st->st;
         st->st = NULL;
         if (sim_node_is_up(st->node)) {
-            proposer_stream_closed(core_proposer(st->node->core), p);
+            proposer_stream_closed(p);
         }
     }
     st->node_has_it = false;
@@ -337,7 +337,7 @@ static void on_node_writable(void *arg)
     st->down.is_writing = false;
     st->events--;
     if (st->st != NULL) {
-        proposer_stream_writable(core_proposer(st->node->core), st->st);
+        proposer_stream_writable(st->st);
     }
     sim_stream_release(st);
 }

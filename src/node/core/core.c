@@ -172,7 +172,7 @@ void core_before_sleep(struct core *c)
         replica_set_busy(c->replica, c->flushes.background >= 2 * core_flush_background_max(c));
         /* A follower whose store is behind slows its leader down by this (design D6). */
         replica_hold_appends(c->replica,
-                             core_flush_is_behind(c) || replica_has_deferred(c->replica));
+                             core_flush_is_behind(c, 0) || replica_has_deferred(c->replica));
     }
 }
 

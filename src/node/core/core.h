@@ -128,13 +128,12 @@ struct core_env {
     void (*work)(void *data, void (*run)(void *arg), void (*done)(void *arg), void *arg);
     /* NULL, or lets a simulation reach the limits of memory with a small state. */
     void (*scale_memory)(void *data, struct jsm_memory *state);
-    /* The proposer calls these five directly (proposer_env), so they must not use `data`. */
-    void (*stream_send)(void *data, void *owner, const struct wire_to_proxy *message);
-    bool (*stream_can_send)(void *data, void *owner);
-    void (*stream_end)(void *data, void *owner, enum proposer_end why, const char *text);
-    void (*stream_set_reading)(void *data, void *owner, bool on);
-    uint64_t (*stream_silent_ns)(void *data, void *owner);
     /* As in proposer_env. */
+    void (*stream_send)(void *owner, const struct wire_to_proxy *message);
+    bool (*stream_can_send)(void *owner);
+    void (*stream_end)(void *owner, enum proposer_end why, const char *text);
+    void (*stream_set_reading)(void *owner, bool on);
+    uint64_t (*stream_silent_ns)(void *owner);
     void (*serving)(void *data, bool serving);
     /* The leader of `term` is known: the gRPC address of it, this member's own if it is that. */
     void (*led)(void *data, uint64_t term, uint64_t id, const char *leader);

@@ -93,9 +93,9 @@ uint64_t core_flush_uncommitted(const struct core *c)
     return jsm_dirty_bytes(c->machine) + store_pending_bytes(c->store);
 }
 
-bool core_flush_is_behind(const struct core *c)
+bool core_flush_is_behind(const struct core *c, uint64_t coming_bytes)
 {
-    return core_flush_uncommitted(c) > c->memory.dirty ||
+    return core_flush_uncommitted(c) + coming_bytes > c->memory.dirty ||
            jsm_news_count(c->machine) > c->flushes.changes_max;
 }
 

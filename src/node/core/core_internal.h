@@ -175,7 +175,8 @@ void core_flush_timer_fired(struct core *c);
 void core_flush_applied(struct core *c, uint64_t index, uint64_t term, bool live);
 /* Returns the bytes of changes that are applied and not yet durable in the store. */
 uint64_t core_flush_uncommitted(const struct core *c);
-bool core_flush_is_behind(const struct core *c);
+/* Returns true if too many changes wait for the store, including `coming_bytes` more. */
+bool core_flush_is_behind(const struct core *c, uint64_t coming_bytes);
 void core_flush_set_limit(struct core *c, const struct budget_disk *disk);
 /* Returns the background work that one commit may carry. */
 uint64_t core_flush_background_max(const struct core *c);

@@ -42,7 +42,7 @@ static void on_apply(void *data, const struct replica_entry *e)
 static bool may_apply(void *data)
 {
     const struct core *c = data;
-    return proposer_is_serving(c->proposer) || !core_flush_is_behind(c);
+    return proposer_is_serving(c->proposer) || !core_flush_is_behind(c, 0);
 }
 
 static bool can_catch_up(struct core *c)
@@ -218,8 +218,7 @@ static uint64_t confirm(void *data)
 static bool must_wait(void *data)
 {
     const struct core *c = data;
-    uint64_t changes = core_flush_uncommitted(c) + proposer_bytes_in_flight(c->proposer);
-    return c->is_stopped || core_flush_is_behind(c) || changes > c->memory.dirty ||
+    return c->is_stopped || core_flush_is_behind(c, proposer_bytes_in_flight(c->proposer)) ||
            replica_has_deferred(c->replica) || c->handover.reason != HANDOVER_NONE;
 }
 

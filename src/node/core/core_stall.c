@@ -49,7 +49,7 @@ static void sample_delay(struct core *c)
 void core_stall_check(struct core *c)
 {
     sample_delay(c);
-    bool is_blocked = core_flush_is_behind(c) || replica_log_is_over_limit(c->replica);
+    bool is_blocked = core_flush_is_behind(c, 0) || replica_log_is_over_limit(c->replica);
     uint64_t commit_ms = cb_excess(commit_delay_ms(c), is_blocked ? 0 : COMMIT_GRACE_MS);
     const struct handover_disk disk = {
         .delay_ms = cb_max(log_and_read_delay_ms(c), commit_ms),

@@ -468,8 +468,8 @@ struct log_disk *log_uv_open(struct uv_loop_s *loop, const char *dir)
     if (snprintf(d->dir, sizeof d->dir, "%s", dir) >= (int)sizeof d->dir) {
         cb_die("the path %s is too long", dir);
     }
-    d->dir_fd =
-        open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC); /* `list` and `read` report a failure */
+    /* `list` and `read` report a failure. */
+    d->dir_fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
     do_not_copy(dir);
     if (loop != NULL && cb_sync_is_enabled()) {
         open_queue(d);

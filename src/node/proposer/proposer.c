@@ -104,15 +104,13 @@ bool proposer_stream_message(struct proposer *p,
     return streams_receive(p->term->streams, st, message);
 }
 
-void proposer_stream_writable(struct proposer *p, struct proposer_stream *st)
+void proposer_stream_writable(struct proposer_stream *st)
 {
-    (void)p;
     streams_send(st);
 }
 
-void proposer_stream_closed(struct proposer *p, struct proposer_stream *st)
+void proposer_stream_closed(struct proposer_stream *st)
 {
-    (void)p;
     streams_close(st);
 }
 

@@ -95,15 +95,15 @@ struct proposer_env {
     /* Returns the number of entries that wait for this node's disk. A turn follows each write. */
     uint64_t (*unstored)(void *data);
     /* Only when can_send said so; the message is borrowed for the call. */
-    void (*send)(void *data, void *owner, const struct wire_to_proxy *message);
+    void (*send)(void *owner, const struct wire_to_proxy *message);
     /* False while an earlier message is on its way: proposer_stream_writable is called after it. */
-    bool (*can_send)(void *data, void *owner);
+    bool (*can_send)(void *owner);
     /* The proposer has forgotten the stream and will not name its owner again. */
-    void (*end)(void *data, void *owner, enum proposer_end why, const char *text);
+    void (*end)(void *owner, enum proposer_end why, const char *text);
     /* While off, no message is delivered, except at the end of the stream. */
-    void (*set_reading)(void *data, void *owner, bool on);
+    void (*set_reading)(void *owner, bool on);
     /* Returns the time since any byte arrived on the stream's connection, or 0 if unknown. */
-    uint64_t (*silent_ns)(void *data, void *owner);
+    uint64_t (*silent_ns)(void *owner);
     /* `*out` is set when it is HERE. */
     enum proposer_body (*body)(void *data,
                                const struct proposer_body_ask *ask,
@@ -183,13 +183,13 @@ void proposer_turn(struct proposer *p);
 /* The stream lives until env->end or proposer_stream_closed. */
 struct proposer_stream *proposer_stream_open(struct proposer *p, void *owner);
 /* It is gone; env->end is not called for it. */
-void proposer_stream_closed(struct proposer *p, struct proposer_stream *st);
+void proposer_stream_closed(struct proposer_stream *st);
 /* `message` is borrowed for the call, and was checked by its decoder. May end the stream: then
  * false, and it must not be used again. */
 bool proposer_stream_message(struct proposer *p,
                              struct proposer_stream *st,
                              const struct wire_to_node *message);
-void proposer_stream_writable(struct proposer *p, struct proposer_stream *st);
+void proposer_stream_writable(struct proposer_stream *st);
 
 enum proposer_call {
     PROPOSER_CALL_TAKEN,

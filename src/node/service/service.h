@@ -83,12 +83,11 @@ void service_state_reply(struct rpc_call *call, const struct wire_state_reply *m
  * freed. */
 void service_close(struct service *s, void (*cb)(void *ctx), void *ctx);
 
-/* The stream functions of struct proposer_env; `owner` is what the proposer was given, `data` is
- * not used. */
-void service_stream_send(void *data, void *owner, const struct wire_to_proxy *message);
-bool service_stream_can_send(void *data, void *owner);
-void service_stream_end(void *data, void *owner, enum proposer_end why, const char *text);
-void service_stream_set_reading(void *data, void *owner, bool on);
-uint64_t service_stream_silent_ns(void *data, void *owner);
+/* The stream functions of struct proposer_env; `owner` is what the proposer was given. */
+void service_stream_send(void *owner, const struct wire_to_proxy *message);
+bool service_stream_can_send(void *owner);
+void service_stream_end(void *owner, enum proposer_end why, const char *text);
+void service_stream_set_reading(void *owner, bool on);
+uint64_t service_stream_silent_ns(void *owner);
 
 #endif

@@ -13,8 +13,8 @@ void service_cluster_on_status(void *ctx, struct rpc_call *call, struct cb_span 
     wire_status_clear(&s->status);
     s->source.status(s->source.data, &s->status);
     if (rpc_call_namespace(call).len > 0) { /* these describe the other namespaces too */
-        s->status.n_counters = s->status.n_proxies = s->status.n_locked_out = s->status.n_stranded =
-            0;
+        s->status.n_counters = 0;
+        s->status.n_proxies = s->status.n_locked_out = s->status.n_stranded = 0;
     }
     wire_status_encode(&s->status, &bytes);
     rpc_call_reply(call, &bytes);

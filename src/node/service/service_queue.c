@@ -31,9 +31,8 @@ static enum rpc_code code_of(enum proposer_end why)
     CB_UNREACHABLE("end of a stream");
 }
 
-void service_stream_end(void *data, void *owner, enum proposer_end why, const char *text)
+void service_stream_end(void *owner, enum proposer_end why, const char *text)
 {
-    (void)data;
     struct stream *s = owner;
     s->st = NULL;
     if (why == PROPOSER_END_STALLED ||
@@ -48,15 +47,13 @@ void service_stream_end(void *data, void *owner, enum proposer_end why, const ch
     }
 }
 
-bool service_stream_can_send(void *data, void *owner)
+bool service_stream_can_send(void *owner)
 {
-    (void)data;
     return rpc_stream_can_send(((struct stream *)owner)->rpc);
 }
 
-void service_stream_send(void *data, void *owner, const struct wire_to_proxy *message)
+void service_stream_send(void *owner, const struct wire_to_proxy *message)
 {
-    (void)data;
     struct stream *s = owner;
     struct cb_buf bytes;
     struct wire_to_proxy m = *message;
@@ -69,9 +66,8 @@ void service_stream_send(void *data, void *owner, const struct wire_to_proxy *me
     cb_buf_fini(&bytes);
 }
 
-void service_stream_set_reading(void *data, void *owner, bool on)
+void service_stream_set_reading(void *owner, bool on)
 {
-    (void)data;
     struct stream *s = owner;
     if (on) {
         rpc_stream_resume_reading(s->rpc);
@@ -80,16 +76,15 @@ void service_stream_set_reading(void *data, void *owner, bool on)
     }
 }
 
-uint64_t service_stream_silent_ns(void *data, void *owner)
+uint64_t service_stream_silent_ns(void *owner)
 {
-    (void)data;
     return rpc_stream_silent_ms(((struct stream *)owner)->rpc) * CB_NS_PER_MS;
 }
 
 static void forget(struct stream *s)
 {
     if (s->st != NULL) {
-        proposer_stream_closed(s->service->proposer, s->st);
+        proposer_stream_closed(s->st);
         s->st = NULL;
     }
 }
@@ -144,7 +139,7 @@ static void on_writable(void *ctx, struct rpc_stream *rpc)
     (void)rpc;
     struct stream *s = ctx;
     if (s->st != NULL) {
-        proposer_stream_writable(s->service->proposer, s->st);
+        proposer_stream_writable(s->st);
     }
 }
 

@@ -23,7 +23,6 @@ static void on_handle_closed(uv_handle_t *handle)
 {
     struct server_conn *c = handle->data;
     struct server *s = c->server;
-    cb_buf_fini(&c->writing);
     tls_stream_destroy(c->tls);
     cb_free(c);
     server_handle_closed(s);
@@ -208,15 +207,14 @@ void server_conn_accept(struct server_listener *l)
 static void on_written(uv_write_t *write, int status)
 {
     struct server_conn *c = write->data;
-    size_t len = cb_buf_len(&c->writing);
-    cb_buf_fini(&c->writing);
+    c->is_writing = false;
     if (uv_is_closing(&c->h.handle)) {
         return;
     }
     if (status != 0) {
         c->close_now = c->has_failed = true;
     } else if (c->tls == NULL) {
-        engine_client_wrote(c->client, len, now(c));
+        engine_client_wrote(c->client, 1, now(c));
     }
     server_conn_mark(c);
 }
@@ -225,12 +223,12 @@ static void on_written(uv_write_t *write, int status)
  * and the engine must know which jobs the client can have read. */
 static void write_later(struct server_conn *c, struct cb_buf *out)
 {
-    cb_buf_append(&c->writing, cb_buf_span(out).ptr, 1);
+    c->write_byte = cb_buf_span(out).ptr[0];
     cb_buf_consume(out, 1);
-    uv_buf_t buf = {.base = (char *)c->writing.base + c->writing.start, .len = 1};
+    uv_buf_t buf = {.base = (char *)&c->write_byte, .len = 1};
     c->write.data = c;
-    if (uv_write(&c->write, &c->h.stream, &buf, 1, on_written) != 0) {
-        cb_buf_fini(&c->writing);
+    c->is_writing = uv_write(&c->write, &c->h.stream, &buf, 1, on_written) == 0;
+    if (!c->is_writing) {
         c->close_now = c->has_failed = true;
     }
 }
@@ -263,7 +261,7 @@ void server_conns_send(struct server *s)
     CB_LIST_FOREACH(it, &s->dirty)
     {
         struct server_conn *c = CB_CONTAINER(it, struct server_conn, dirty);
-        if (c->close_now || c->tls != NULL || cb_buf_len(&c->writing) > 0) {
+        if (c->close_now || c->tls != NULL || c->is_writing) {
             continue;
         }
         conns[n] = c;
@@ -290,7 +288,7 @@ void server_conns_send(struct server *s)
 
 void server_conn_flush(struct server_conn *c)
 {
-    while (!c->close_now && cb_buf_len(&c->writing) == 0) {
+    while (!c->close_now && !c->is_writing) {
         struct cb_buf *out =
             c->tls != NULL ? server_tls_output(c) : engine_client_output(c->client);
         if (cb_buf_len(out) == 0) {

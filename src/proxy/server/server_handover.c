@@ -102,10 +102,8 @@ void server_prepare_save(struct server *s)
 /* What libuv has not yet written of the write that is under way. */
 static struct cb_span unwritten(const struct server_conn *c)
 {
-    struct cb_span all = cb_buf_span(&c->writing);
-    size_t left = uv_stream_get_write_queue_size(&c->h.stream);
-    CB_ASSERT(left <= all.len);
-    return left == 0 ? CB_SPAN_NULL : cb_span(all.ptr + all.len - left, left);
+    bool is_queued = uv_stream_get_write_queue_size(&c->h.stream) > 0;
+    return is_queued ? cb_span(&c->write_byte, 1) : CB_SPAN_NULL;
 }
 
 void server_save(const struct server *s, struct cb_parcel *out)

@@ -37,7 +37,8 @@ struct server_conn {
     uint64_t drained_by_ns;
     union server_handle h;
     uv_write_t write;
-    struct cb_buf writing; /* what `write` sends; empty: none is under way */
+    uint8_t write_byte; /* all that `write` sends */
+    bool is_writing;
     bool close_now;
     bool has_failed; /* a read or a write, or the kernel has reported a reset */
     bool close_flushed;

@@ -145,7 +145,7 @@ void streams_end(struct proposer_stream *st, enum proposer_end why, const char *
         prop_log(ctx, PROPOSER_LOG_STREAM_REFUSED, text, 0);
     }
     streams_close(st);
-    ctx->env.end(ctx->env.data, owner, why, text);
+    ctx->env.end(owner, why, text);
 }
 
 void streams_begin_turn(struct streams *all)

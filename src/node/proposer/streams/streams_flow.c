@@ -129,7 +129,7 @@ void streams_flow_set_reading(struct proposer_stream *st)
     if (pause != st->in.is_paused) {
         st->in.is_paused = pause;
         st->ctx->counters.queue_pauses += pause && is_attached;
-        st->ctx->env.set_reading(st->ctx->env.data, st->owner, !pause);
+        st->ctx->env.set_reading(st->owner, !pause);
     }
 }
 
@@ -151,7 +151,7 @@ static void repay_replies(struct proposer_stream *st)
 
 bool streams_flow_can_send(struct proposer_stream *st)
 {
-    bool can_send = st->ctx->env.can_send(st->ctx->env.data, st->owner);
+    bool can_send = st->ctx->env.can_send(st->owner);
     if (can_send && st->flow.is_loan_sent) {
         repay_replies(st);
     }
@@ -193,7 +193,7 @@ void streams_flow_sent(struct proposer_stream *st)
 void streams_flow_idle(struct proposer_stream *st)
 {
     if (st->flow.loan.held > 0 && !st->flow.is_loan_sent && !st->out.waits_for_body &&
-        st->ctx->env.can_send(st->ctx->env.data, st->owner)) {
+        st->ctx->env.can_send(st->owner)) {
         repay_replies(st);
     }
 }
@@ -229,8 +229,7 @@ bool streams_flow_is_stalled(const struct proposer_stream *st)
 {
     bool others_wait = (promised_bytes(st) > 0 && budget_loan_is_contended(&st->proxy->loan)) ||
                        budget_loan_is_contended(&st->flow.loan);
-    return others_wait &&
-           st->ctx->env.silent_ns(st->ctx->env.data, st->owner) >= SESSIONS_SILENT_NS;
+    return others_wait && st->ctx->env.silent_ns(st->owner) >= SESSIONS_SILENT_NS;
 }
 
 bool streams_flow_begin_check(struct streams *all)

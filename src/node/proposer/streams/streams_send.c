@@ -236,7 +236,7 @@ static void send_message(struct proposer_stream *st, const struct jsm_session *a
     st->out.n_messages++;
     st->out.sent_ns = prop_now_ns(st->ctx);
     st->ctx->counters.messages_sent++;
-    st->ctx->env.send(st->ctx->env.data, st->owner, &all->message);
+    st->ctx->env.send(st->owner, &all->message);
     streams_flow_sent(st);
     reads_sent(st->reader);
 }

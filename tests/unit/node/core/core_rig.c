@@ -93,9 +93,8 @@ void core_rig_work(struct core_rig *r)
 
 /* ---- the rest of the environment ---- */
 
-static void stream_send(void *data, void *owner, const struct wire_to_proxy *message)
+static void stream_send(void *owner, const struct wire_to_proxy *message)
 {
-    (void)data;
     struct rig_stream *s = owner;
     assert_non_null(s);
     for (uint32_t i = 0; i < message->n_results; i++) {
@@ -105,24 +104,21 @@ static void stream_send(void *data, void *owner, const struct wire_to_proxy *mes
     }
 }
 
-static bool stream_can_send(void *data, void *owner)
+static bool stream_can_send(void *owner)
 {
-    (void)data;
     const struct rig_stream *s = owner;
     return s != NULL && !s->is_full;
 }
 
-static void stream_end(void *data, void *owner, enum proposer_end why, const char *text)
+static void stream_end(void *owner, enum proposer_end why, const char *text)
 {
-    (void)data;
     (void)why;
     (void)text;
     ((struct rig_stream *)owner)->st = NULL;
 }
 
-static void stream_set_reading(void *data, void *owner, bool on)
+static void stream_set_reading(void *owner, bool on)
 {
-    (void)data;
     (void)owner;
     (void)on;
 }

@@ -196,7 +196,7 @@ static void a_stream_may_be_full_when_they_come(void **state)
     core_turn(r->core);
     assert_int_equal(r->stream.n_results, 0);
     r->stream.is_full = false;
-    proposer_stream_writable(core_proposer(r->core), r->stream.st);
+    proposer_stream_writable(r->stream.st);
     assert_int_equal(r->stream.n_results, 1);
     assert_int_equal(r->n_reads, 1);
 }

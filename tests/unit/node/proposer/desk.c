@@ -52,9 +52,8 @@ static bool must_wait(void *data)
     return ((struct desk *)data)->store_is_behind;
 }
 
-static void send(void *data, void *owner, const struct wire_to_proxy *message)
+static void send(void *owner, const struct wire_to_proxy *message)
 {
-    (void)data;
     struct desk_stream *s = owner;
     assert_false(s->is_busy);
     assert_true(s->n_got < DESK_MESSAGES_MAX);
@@ -64,15 +63,13 @@ static void send(void *data, void *owner, const struct wire_to_proxy *message)
     s->is_busy = s->is_slow;
 }
 
-static bool can_send(void *data, void *owner)
+static bool can_send(void *owner)
 {
-    (void)data;
     return !((struct desk_stream *)owner)->is_busy;
 }
 
-static void end(void *data, void *owner, enum proposer_end why, const char *text)
+static void end(void *owner, enum proposer_end why, const char *text)
 {
-    (void)data;
     struct desk_stream *s = owner;
     assert_false(s->has_ended);
     s->has_ended = true;
@@ -81,15 +78,13 @@ static void end(void *data, void *owner, enum proposer_end why, const char *text
     s->st = NULL;
 }
 
-static uint64_t silent_ns(void *data, void *owner)
+static uint64_t silent_ns(void *owner)
 {
-    (void)data;
     return ((const struct desk_stream *)owner)->silent_ns;
 }
 
-static void set_reading(void *data, void *owner, bool on)
+static void set_reading(void *owner, bool on)
 {
-    (void)data;
     ((struct desk_stream *)owner)->is_reading = on;
 }
 
@@ -306,10 +301,10 @@ void desk_open(struct desk *d, struct desk_stream *s)
     s->st = proposer_stream_open(d->p, s);
 }
 
-void desk_close(struct desk *d, struct desk_stream *s)
+void desk_close(struct desk_stream *s)
 {
     if (s->st != NULL) {
-        proposer_stream_closed(d->p, s->st);
+        proposer_stream_closed(s->st);
         s->st = NULL;
     }
     for (unsigned i = 0; i < s->n_got; i++) {
@@ -393,7 +388,7 @@ void desk_start(struct desk *d, struct desk_stream *s, const struct cb_policy *p
 
 void desk_stop(struct desk *d, struct desk_stream *s)
 {
-    desk_close(d, s);
+    desk_close(s);
     desk_fini(d);
 }
 

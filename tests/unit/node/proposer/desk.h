@@ -95,7 +95,7 @@ unsigned desk_bodies_come(struct desk *d);
 void desk_bodies_forget(struct desk *d);
 
 void desk_open(struct desk *d, struct desk_stream *s);
-void desk_close(struct desk *d, struct desk_stream *s);
+void desk_close(struct desk_stream *s);
 /* Numbers the message, hands it in, and a turn follows. */
 void desk_send(struct desk *d, struct desk_stream *s, struct wire_to_node *m);
 /* Opens a stream and sends an attach; incarnation {started, 1}. */

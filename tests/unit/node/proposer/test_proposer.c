@@ -25,8 +25,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
     return 0;
 }
@@ -437,7 +437,7 @@ static void short_disks_are_put_into_the_log(void **state)
     assert_true(jsm_session_result(s, 1, &r));
     assert_int_equal(r.outcome, JSM_OUT_OF_MEMORY);
 
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_restart(&d);
     proposer_short_of_space(d.p, false); /* it does not lead */
     desk_serve(&d, 4);
@@ -493,7 +493,7 @@ static void a_slow_stream_gets_it_in_one(void **state)
     }
     unsigned before = a.n_got;
     a.is_busy = false;
-    proposer_stream_writable(d.p, a.st);
+    proposer_stream_writable(a.st);
     assert_int_equal(a.n_got, before + 1);
     assert_int_equal(desk_count_results(&a), 48);
 }
@@ -569,7 +569,7 @@ static void bad_messages_end_the_stream(void **state)
     struct wire_to_node none = {0};
     desk_send(&d, &b, &none);
     assert_int_equal(b.why, PROPOSER_END_INVALID);
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_attach(&d, &a, "p1", 1, 0, 0);
     desk_apply_all(&d);
     desk_ack(&d, &a, 7); /* never sent */

@@ -39,8 +39,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
     return 0;
 }
@@ -132,7 +132,7 @@ static void a_result_is_sent_again(void **state)
     desk_apply_all(&d);
     desk_shed(&d);
     desk_bodies_forget(&d);
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_attach(&d, &a, "p1", 1, session, 0);
     desk_apply_all(&d);
     assert_null(find_result(&a, 2));
@@ -147,8 +147,8 @@ static void the_next_leader_fetches_it(void **state)
     uint64_t session = a.got[0].m.attached.session;
     request(&a, 2, CB_OP_RESERVE, 0);
     desk_apply_all(&d);
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_bodies_forget(&d);
     desk_restart(&d);
     desk_serve(&d, 4);
@@ -281,7 +281,7 @@ static void a_stream_that_closes_waits_no_more(void **state)
     request(&a, 2, CB_OP_RESERVE, 0);
     read_of(&a, 1, 1, WIRE_READ_PEEK, 2);
     desk_apply_all(&d);
-    desk_close(&d, &a);
+    desk_close(&a);
     (void)desk_bodies_come(&d);
     assert_int_equal(proposer_counters_get(d.p)->bodies_missed, 0);
 }

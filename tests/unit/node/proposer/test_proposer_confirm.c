@@ -33,8 +33,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
     return 0;
 }
@@ -253,7 +253,7 @@ static void an_earlier_leadership_counts_for_nothing(void **state)
     assert_null(desk_find_read(&c, 1));
     desk_confirm(&d, 2);
     assert_non_null(desk_find_read(&c, 1));
-    desk_close(&d, &c);
+    desk_close(&c);
 }
 
 /* A leader that dies loses little of what it has counted. */

@@ -27,8 +27,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
     return 0;
 }
@@ -68,7 +68,7 @@ static void they_are_counted(void **state)
     expect(3, 9, 3);
     assert_int_equal(d.n_log, before);
     /* They belong to their proxy. */
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_advance(&d, DESK_TIMEOUT_NS / 2);
     tell(&b, 0, 1, 5, 1);
     desk_advance(&d, DESK_TIMEOUT_NS / 2);

@@ -24,8 +24,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
     return 0;
 }
@@ -56,7 +56,7 @@ static void a_later_stream_takes_over(void **state)
     desk_attach(&d, &old, "p1", 1, session, 0);
     assert_int_equal(old.why, PROPOSER_END_REPLACED);
     assert_false(b.has_ended);
-    desk_close(&d, &old);
+    desk_close(&old);
 }
 
 /* As after a reset of this node's disk. The proxy needs the numbers to notice that. */
@@ -101,7 +101,7 @@ static void a_larger_incarnation_supersedes(void **state)
     assert_int_not_equal(b.got[0].m.attached.session, session);
     /* The smaller one does not come back. */
     unsigned before = d.n_log;
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_attach(&d, &a, "p1", 1, session, 0);
     assert_int_equal(a.why, PROPOSER_END_SUPERSEDED);
     assert_int_equal(d.n_log, before);
@@ -139,7 +139,7 @@ static void the_silent_expire(void **state)
     assert_int_equal(a.why, PROPOSER_END_REPLACED);
     assert_false(b.has_ended);
     /* It comes back to a session that knows nothing of the old one's numbers. */
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_attach(&d, &a, "p1", 1, silent, 5);
     desk_apply_all(&d);
     assert_true(a.got[0].m.has_attached);
@@ -166,7 +166,7 @@ static void comes_back_while_it_expires(void **state)
 {
     (void)state;
     uint64_t session = desk_join(&d, &a, "p1");
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_advance(&d, DESK_TIMEOUT_NS);
     assert_true(d.n_log > d.n_applied); /* EXPIRE is on its way */
     desk_attach(&d, &a, "p1", 1, session, 0);
@@ -181,7 +181,7 @@ static void a_new_leader_gives_everybody_time(void **state)
     (void)state;
     uint64_t session = desk_join(&d, &a, "p1");
     desk_advance(&d, DESK_TIMEOUT_NS - 1);
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_restart(&d);
     desk_serve(&d, 4);
     desk_advance(&d, DESK_TIMEOUT_NS - 1);
@@ -200,7 +200,7 @@ static void what_was_lost_is_sent_again(void **state)
     desk_request(&d, &a, 2, "applied, answer lost");
     desk_apply_all(&d);
     desk_request(&d, &a, 3, "lost with the leader");
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_restart(&d);
     desk_serve(&d, 4);
     desk_attach(&d, &b, "p1", 1, session, 0);
@@ -299,7 +299,7 @@ static void the_next_leader_reports_the_last_tag(void **state)
     struct jsm *loaded = jsm_store_load(&d.store);
     assert_int_equal(jsm_session_tag(jsm_session_get(loaded, session)), 44);
     jsm_destroy(loaded);
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_restart(&d);
     desk_serve(&d, 9);
     desk_attach(&d, &b, "p1", 1, session, 0);
@@ -313,7 +313,7 @@ static void the_clock_goes_on_through_a_restart(void **state)
     uint64_t session = desk_join(&d, &a, "p1");
     (void)session;
     uint64_t stamp = jsm_stamp_ns(d.machine);
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_restart(&d);
     d.boot_ns = 5 * CB_NS_PER_S; /* another boot */
     d.wall_ns += 7 * CB_NS_PER_S;
@@ -329,7 +329,7 @@ static void the_clock_goes_on_through_a_restart(void **state)
 static uint64_t lead_without_a_clock(void)
 {
     (void)desk_join(&d, &a, "p1");
-    desk_close(&d, &a);
+    desk_close(&a);
     d.n_others = 2;
     desk_restart(&d);
     d.boot_ns = 5 * CB_NS_PER_S;
@@ -404,7 +404,7 @@ static void what_the_log_says_of_the_clock_comes_first(void **state)
 {
     (void)state;
     (void)desk_join(&d, &a, "p1");
-    desk_close(&d, &a);
+    desk_close(&a);
     proposer_role(d.p, false, 4, "127.0.0.1:2");
     uint64_t stamp = jsm_stamp_ns(d.machine);
     desk_log_clock(&d, 4, stamp + CB_NS_PER_S); /* of another, who guessed */

@@ -30,9 +30,9 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    desk_close(&d, &a);
-    desk_close(&d, &b);
-    desk_close(&d, &c);
+    desk_close(&a);
+    desk_close(&b);
+    desk_close(&c);
     desk_fini(&d);
     return 0;
 }
@@ -99,7 +99,7 @@ static void an_unused_allowance_passes_to_the_next_session(void **state)
     heartbeat(&a); /* its put was cancelled */
     assert_int_equal(desk_last(&a)->allowed_bytes, SHARE);
     assert_int_equal(desk_last(&b)->allowed_bytes, JOB);
-    desk_close(&d, &b);
+    desk_close(&b);
     proposer_turn(d.p);
     assert_int_equal(desk_last(&c)->allowed_bytes, JOB);
 }
@@ -142,7 +142,7 @@ static void older_proxies_overdraw_until_their_requests_leave(void **state)
 {
     (void)state;
     overdraw();
-    desk_close(&d, &a);
+    desk_close(&a);
     assert_true(proposer_is_overdrawn(d.p));
     propose_again();
     assert_false(proposer_is_overdrawn(d.p));
@@ -185,7 +185,7 @@ static void a_large_result_waits_until_the_previous_one_is_sent(void **state)
     assert_int_equal(desk_count_results(&b), 0);
     assert_int_equal(desk_last(&b)->confirmed_seq, b.seq);
     a.is_busy = false;
-    proposer_stream_writable(d.p, a.st);
+    proposer_stream_writable(a.st);
     proposer_turn(d.p);
     assert_int_equal(desk_count_results(&b), 1);
 }
@@ -198,7 +198,7 @@ static void a_large_peek_waits_until_a_frozen_stream_closes(void **state)
     desk_send(&d, &b, &(struct wire_to_node){.reads = &r, .n_reads = 1});
     desk_apply_all(&d);
     assert_null(desk_find_read(&b, 1));
-    desk_close(&d, &a);
+    desk_close(&a);
     proposer_turn(d.p);
     assert_int_equal(desk_find_read(&b, 1)->body.len, JOB - 100);
 }
@@ -226,7 +226,7 @@ static void a_silent_borrower_loses_its_stream_but_not_its_session(void **state)
     assert_true(a.has_ended);
     assert_int_equal(a.why, PROPOSER_END_STALLED);
     assert_int_equal(desk_last(&b)->allowed_bytes, JOB);
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_attach(&d, &a, "a", 1, session, 0);
     desk_apply_all(&d);
     assert_int_equal(a.got[0].m.attached.session, session);

@@ -39,7 +39,7 @@ static bool is_late(uint64_t commit_ms, bool is_busy)
     desk_advance(&d, commit_ms * CB_NS_PER_MS);
     desk_apply_all(&d);
     proxy.is_busy = false;
-    proposer_stream_writable(d.p, proxy.st);
+    proposer_stream_writable(proxy.st);
     const struct wire_to_proxy *m = desk_last(&proxy);
     assert_int_equal(m->n_results, 1);
     assert_int_equal(m->results[0].outcome, WIRE_RESERVED);

@@ -23,8 +23,8 @@ static void start(void)
 
 static void stop(void)
 {
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
 }
 
@@ -85,7 +85,7 @@ static void a_session_is_detached_while_it_has_no_stream(void **state)
     (void)state;
     start_at_level_3();
     const struct jsm_session *session = jsm_session_find(d.machine, cb_span_str("p1"));
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_ack(&d, &b, 0);
     desk_apply_all(&d);
     assert_true(jsm_session_is_detached(session));

@@ -25,7 +25,7 @@ static void start(uint32_t level)
 
 static void finish(void)
 {
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_fini(&d);
 }
 

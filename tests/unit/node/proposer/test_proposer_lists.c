@@ -70,8 +70,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
     return 0;
 }
@@ -91,7 +91,7 @@ static void ask_for_list(struct desk_stream *s, uint64_t read, bool takes_parts)
 static void let_go(struct desk_stream *s)
 {
     s->is_busy = false;
-    proposer_stream_writable(d.p, s->st);
+    proposer_stream_writable(s->st);
 }
 
 /* The proxy has had so many names, and wants the next part. */
@@ -173,7 +173,7 @@ static void others_are_answered_between(void **state)
     }
     assert_int_equal(check_part(&a, 8, 0, &more) > 0, true);
     /* A stream that ends in the middle holds up nobody. */
-    proposer_stream_closed(d.p, a.st);
+    proposer_stream_closed(a.st);
     a.st = NULL;
     ask_for_list(&b, 1, true);
     assert_non_null(desk_find_read(&b, 1));

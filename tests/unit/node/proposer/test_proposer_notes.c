@@ -51,8 +51,8 @@ static void a_read_through_another_proxy_sees_the_last_note(void **state)
     desk_apply_all(&d);
     assert_int_equal(desk_last(&b)->reads[0].stats.all.tubes, 2);
     assert_true(jsm_read_tube(d.machine, cb_span_str("late"), &tube));
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
 }
 
@@ -104,7 +104,7 @@ static void a_scrape_counts_unlogged_watchers_and_causes_few_entries(void **stat
     expect_watchers(0, 0);
     assert_int_equal(scrape_after(1), 1);
     assert_int_equal(scrape_after(10), 0);
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_fini(&d);
 }
 

@@ -63,8 +63,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
     return 0;
 }
@@ -83,8 +83,8 @@ static void a_resend_through_a_busy_proxy_stays_behind_the_close(void **state)
 
 static void fail_over(void)
 {
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_restart(&d);
     desk_serve(&d, 4);
     desk_attach(&d, &b, "p2", 1, session_b, 0);

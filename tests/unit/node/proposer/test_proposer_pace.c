@@ -34,7 +34,7 @@ static int finish(void **state)
     (void)state;
     desk_apply_all(&d);
     assert_int_equal(desk_count_results(&a), n_requests - 1);
-    desk_close(&d, &a);
+    desk_close(&a);
     desk_fini(&d);
     return 0;
 }

@@ -28,8 +28,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    desk_close(&d, &a);
-    desk_close(&d, &b);
+    desk_close(&a);
+    desk_close(&b);
     desk_fini(&d);
     return 0;
 }
