@@ -183,3 +183,23 @@ void *cb_map_remove(struct cb_map *m, uint64_t key)
     }
     return value;
 }
+
+void cb_map_chain(struct cb_map *m, uint64_t key, void *value, void **next)
+{
+    *next = cb_map_remove(m, key);
+    cb_map_put(m, key, value);
+}
+
+void cb_map_unchain(struct cb_map *m, uint64_t key, const void *value, void *const *next)
+{
+    ptrdiff_t offset = (const char *)next - (const char *)value;
+    void *first = cb_map_remove(m, key);
+    void **at = &first;
+    while (*at != value) {
+        at = (void *)((char *)*at + offset);
+    }
+    *at = *next;
+    if (first != NULL) {
+        cb_map_put(m, key, first);
+    }
+}

@@ -44,4 +44,10 @@ void *cb_map_remove(struct cb_map *m, uint64_t key);
 /* Moves what is left in the old table, so that `slots` has all; as long as the map is large. */
 void cb_map_finish_resize(struct cb_map *m);
 
+/* For keys that can collide, such as hashes. The values of one key form a chain, the newest first,
+ * which cb_map_get returns. `next` is the field of `value` that links it; all have the same one. */
+void cb_map_chain(struct cb_map *m, uint64_t key, void *value, void **next);
+/* `value` must be in the chain of `key`. */
+void cb_map_unchain(struct cb_map *m, uint64_t key, const void *value, void *const *next);
+
 #endif

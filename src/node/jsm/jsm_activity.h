@@ -39,7 +39,7 @@ struct jsm_activity_view {
 struct jsm_flow_view {
     uint64_t open_ns;              /* meaningless while the tube has no job for a reserve */
     uint64_t quiet_ns, refused_ns; /* since the last run and refused put, or JSM_NEVER */
-    uint64_t repeated_job;         /* the last one that began yet another run; it may be gone */
+    uint64_t repeated_job;         /* the last one that failed yet again; it may be gone */
     uint32_t recent_throttle;
     bool is_worker_active;
 };

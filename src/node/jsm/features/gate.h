@@ -25,7 +25,7 @@ struct jsm_gate {
     struct jsm_gate_state state;
     struct jsm_timer timer; /* the end of its pause or its backoff */
     struct cb_heap_node by_grant, by_release, as_paused, by_worth;
-    struct jsm_gate *same_slot;
+    void *same_slot; /* the next one in its slot of jsm_gates.by_name */
     uint8_t name_len;
     uint8_t name[];
 };

@@ -69,8 +69,10 @@ static void set_counts(struct jsm_gates *gates, uint32_t n_paused, uint32_t n_fo
     gates->ns->n_forgettable_gates += forgettable;
     all->n_paused += paused;
     all->n_forgettable += forgettable;
-    cb_heap_update(&gates->ns->gates_by_size, &gates->by_size);
-    cb_heap_update(&all->by_namespace, &gates->ns->gate_node);
+    if (forgettable != 0) {
+        cb_heap_update(&gates->ns->gates_by_size, &gates->by_size);
+        cb_heap_update(&all->by_namespace, &gates->ns->gate_node);
+    }
 }
 
 static void join_namespace(struct jsm_gates *gates)
@@ -204,9 +206,7 @@ struct jsm_gate *jsm_gate_create(struct jsm_tube *t, struct cb_span name, uint64
     cb_heap_node_init(&gate->as_paused);
     cb_heap_node_init(&gate->by_worth);
     t->gates = t->gates != NULL ? t->gates : create_gates(t);
-    uint64_t slot = jsm_group_slot(name);
-    gate->same_slot = cb_map_remove(&t->gates->by_name, slot);
-    cb_map_put(&t->gates->by_name, slot, gate);
+    cb_map_chain(&t->gates->by_name, jsm_group_slot(name), gate, &gate->same_slot);
     return gate;
 }
 
@@ -231,16 +231,7 @@ void jsm_gate_destroy(struct jsm_gate *gate)
     struct jsm_gates *gates = gate->tube->gates;
     gate->state = (struct jsm_gate_state){0};
     jsm_gate_index(gate);
-    uint64_t slot = jsm_group_slot(jsm_gate_name(gate));
-    struct jsm_gate *first = cb_map_remove(&gates->by_name, slot);
-    struct jsm_gate **at = &first;
-    while (*at != gate) {
-        at = &(*at)->same_slot;
-    }
-    *at = gate->same_slot;
-    if (first != NULL) {
-        cb_map_put(&gates->by_name, slot, first);
-    }
+    cb_map_unchain(&gates->by_name, jsm_group_slot(jsm_gate_name(gate)), gate, &gate->same_slot);
     cb_account_free(&gates->tube->machine->memory.gates, gate, sizeof(*gate) + gate->name_len);
     if (gates->by_name.len == 0) {
         destroy_gates(gates);

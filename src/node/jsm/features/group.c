@@ -152,9 +152,7 @@ static struct jsm_group *create_group(struct jsm_tube *t, struct cb_span name)
     cb_heap_init(&g->first, first_less, memory);
     cb_heap_init(&g->last, last_less, memory);
     t->groups = t->groups != NULL ? t->groups : create_groups(t);
-    uint64_t slot = jsm_group_slot(name);
-    g->same_slot = cb_map_remove(&t->groups->by_name, slot);
-    cb_map_put(&t->groups->by_name, slot, g);
+    cb_map_chain(&t->groups->by_name, jsm_group_slot(name), g, &g->same_slot);
     cb_list_push_back(&t->groups->all, &g->link);
     cb_heap_insert(&t->groups->by_size, &g->by_size);
     return g;
@@ -192,24 +190,11 @@ void jsm_groups_fini(struct jsm_tube *t)
     t->groups = NULL;
 }
 
-static void remove_name(struct cb_map *by_name, const struct jsm_group *g)
-{
-    uint64_t slot = jsm_group_slot(cb_span(g->name, g->name_len));
-    struct jsm_group *first = cb_map_remove(by_name, slot);
-    struct jsm_group **at = &first;
-    while (*at != g) {
-        at = &(*at)->same_slot;
-    }
-    *at = g->same_slot;
-    if (first != NULL) {
-        cb_map_put(by_name, slot, first);
-    }
-}
-
 static void remove_empty_group(struct jsm_group *g)
 {
     struct jsm_tube *t = g->tube;
-    remove_name(&t->groups->by_name, g);
+    uint64_t slot = jsm_group_slot(cb_span(g->name, g->name_len));
+    cb_map_unchain(&t->groups->by_name, slot, g, &g->same_slot);
     cb_heap_remove(&t->groups->by_size, &g->by_size);
     jsm_record_delete(t->machine, &g->stored);
     free_group(g);

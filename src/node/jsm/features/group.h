@@ -61,7 +61,7 @@ struct jsm_group {
     struct jsm_gate *gate;  /* NULL unless it has one (gate.h) */
     struct jsm_tube *tube;
     struct cb_list link;
-    struct jsm_group *same_slot;
+    void *same_slot; /* the next one in its slot of jsm_groups.by_name */
     uint8_t name_len;
     uint8_t name[];
 };

@@ -33,24 +33,7 @@ static void add_to_tables(struct jsm *m, struct jsm_tube *t)
     t->place = m->n_tubes++;
     m->tubes[t->place] = t;
     cb_map_put(&m->tubes_by_id, t->id, t);
-    uint64_t hash = cb_hash(t->name, t->name_len);
-    t->same_hash = cb_map_remove(&m->tubes_by_name, hash);
-    cb_map_put(&m->tubes_by_name, hash, t);
-}
-
-static void remove_from_maps(struct jsm *m, const struct jsm_tube *t)
-{
-    (void)cb_map_remove(&m->tubes_by_id, t->id);
-    uint64_t hash = cb_hash(t->name, t->name_len);
-    struct jsm_tube *first = cb_map_remove(&m->tubes_by_name, hash);
-    struct jsm_tube **at = &first;
-    while (*at != t) {
-        at = &(*at)->same_hash;
-    }
-    *at = t->same_hash;
-    if (first != NULL) {
-        cb_map_put(&m->tubes_by_name, hash, first);
-    }
+    cb_map_chain(&m->tubes_by_name, cb_hash(t->name, t->name_len), t, &t->same_hash);
 }
 
 static void set_use(struct jsm_tube *t, enum jsm_tube_use use)
@@ -99,7 +82,8 @@ struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name
 static void destroy(struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
-    remove_from_maps(m, t);
+    (void)cb_map_remove(&m->tubes_by_id, t->id);
+    cb_map_unchain(&m->tubes_by_name, cb_hash(t->name, t->name_len), t, &t->same_hash);
     set_use(t, JSM_USE_NONE);
     m->n_tubes_by_use[t->use]--;
     jsm_on_tube_destroyed(t);

@@ -40,7 +40,7 @@ struct jsm_tube {
 #include "node/jsm/seam/fields.def"
 #define CB_STORED(name, type, key, level, tag) CB_TYPE_##type name;
 #include "common/base/cb_tube_stat.def"
-    struct jsm_tube *same_hash; /* the next one in its slot of jsm.tubes_by_name */
+    void *same_hash; /* the next one in its slot of jsm.tubes_by_name */
     uint8_t name_len;
     char name[];
 };

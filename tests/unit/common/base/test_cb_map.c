@@ -157,6 +157,30 @@ static void a_large_map_grows_bit_by_bit(void **state)
     cb_map_fini(&m);
 }
 
+static void values_of_one_key_form_a_chain(void **state)
+{
+    (void)state;
+    struct {
+        int other_field;
+        void *next;
+    } v[4];
+    struct cb_map m;
+    cb_map_init(&m);
+    for (size_t i = 0; i < 4; i++) {
+        cb_map_chain(&m, 7, &v[i], &v[i].next);
+    }
+    cb_map_unchain(&m, 7, &v[1], &v[1].next);
+    assert_ptr_equal(cb_map_get(&m, 7), &v[3]);
+    assert_ptr_equal(v[2].next, &v[0]);
+    cb_map_unchain(&m, 7, &v[0], &v[0].next);
+    assert_null(v[2].next);
+    cb_map_unchain(&m, 7, &v[3], &v[3].next);
+    assert_ptr_equal(cb_map_get(&m, 7), &v[2]);
+    cb_map_unchain(&m, 7, &v[2], &v[2].next);
+    assert_int_equal(m.len, 0);
+    cb_map_fini(&m);
+}
+
 int main(int argc, char **argv)
 {
     seed = seed_of_test(argc, argv);
@@ -167,6 +191,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(an_empty_map),
         cmocka_unit_test(memory_follows_the_contents),
         cmocka_unit_test(a_large_map_grows_bit_by_bit),
+        cmocka_unit_test(values_of_one_key_form_a_chain),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
