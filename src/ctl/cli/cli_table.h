@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #include "common/base/cb_buf.h"
+#include "common/base/cb_limits.h"
 
 #define CLI_TABLE_COLUMNS_MAX 16
 
@@ -20,7 +21,8 @@ struct cli_table {
     const char *align; /* '<' (left) or '>' (right) for each column; the last one repeats */
     struct cb_buf rows;
     size_t widths[CLI_TABLE_COLUMNS_MAX];
-    char heading[256]; /* on a terminal, each part has its own layout and repeats this */
+    /* On a terminal, each part has its own layout and repeats this. A cell can name a member. */
+    char heading[CLI_TABLE_COLUMNS_MAX * (CB_NODE_NAME_MAX + 1) + 1];
 };
 
 /* Moves the rows to `out`. Columns keep their width, so a long table can be flushed in parts. */

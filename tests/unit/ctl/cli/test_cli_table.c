@@ -61,10 +61,21 @@ static void a_later_part_hides_no_value(void **state)
     expect(&t, 18, "", "");
 }
 
+static void a_heading_can_name_every_member(void **state)
+{
+    (void)state;
+    struct cli_table t = {.align = "<>"};
+    for (int i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
+        cb_buf_printf(&t.rows, "%0*d\t", CB_NODE_NAME_MAX, i);
+    }
+    expect(&t, 1, "A\n1\t2\n", "0000.  0000.\n1          2\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(columns_align),
                                        cmocka_unit_test(a_terminal_loses_the_least),
+                                       cmocka_unit_test(a_heading_can_name_every_member),
                                        cmocka_unit_test(a_later_part_hides_no_value)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
