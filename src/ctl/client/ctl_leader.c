@@ -110,6 +110,15 @@ static void describe_giving_up(const struct ctl_leader *l)
     }
 }
 
+static void ask_first(const struct ctl_leader *l, unsigned n, struct ctl_status *out)
+{
+    const char *addresses[CB_CLUSTER_NODES_MAX];
+    for (unsigned i = 0; i < n; i++) {
+        addresses[i] = l->addresses[i];
+    }
+    ctl_status_ask(out, addresses, n, CTL_STATUS_TIMEOUT_MS);
+}
+
 /* Gives the leader the user's --timeout, once in a search. All nodes get a short try first, so that
  * a frozen node does not cost that time. Returns false if it has not connected. */
 static bool connect_to_slow_leader(struct ctl_leader *l)
@@ -117,12 +126,8 @@ static bool connect_to_slow_leader(struct ctl_leader *l)
     if (ctl_rpc_given_timeout() == 0 || l->n_tried < l->n || !l->has_slow_node || l->has_waited) {
         return false;
     }
-    const char *given[CB_CLUSTER_NODES_MAX];
-    for (unsigned i = 0; i < l->n_given; i++) {
-        given[i] = l->addresses[i];
-    }
     struct ctl_status s;
-    ctl_status_ask(&s, given, l->n_given, CTL_STATUS_TIMEOUT_MS);
+    ask_first(l, l->n_given, &s);
     const struct ctl_member *leader = ctl_status_leader(&s);
     unsigned at = leader != NULL ? learn_address(l, cb_span_str(leader->dialed)) : l->n;
     l->has_waited = at < l->n;
@@ -265,12 +270,7 @@ bool ctl_leader_is_missing(const struct ctl_leader *l)
 
 void ctl_leader_ask_members(const struct ctl_leader *l, struct ctl_status *out)
 {
-    const char *addresses[CB_CLUSTER_NODES_MAX];
-    unsigned n = 0;
-    for (; n < l->n && n < CB_CLUSTER_NODES_MAX; n++) {
-        addresses[n] = l->addresses[n];
-    }
-    ctl_status_ask(out, addresses, n, CTL_STATUS_TIMEOUT_MS);
+    ask_first(l, l->n < CB_CLUSTER_NODES_MAX ? l->n : CB_CLUSTER_NODES_MAX, out);
 }
 
 uint64_t ctl_leader_cluster(const struct ctl_leader *l)

@@ -267,10 +267,10 @@ static void finish(struct advice *a)
     }
     if (a->has_order) {
         cb_buf_append_str(
-            a->out, "note: ordered needs workers that retry with release; a framework that "
-                    "retries by a new put, as Symfony and Rails do, loses the order; Laravel's own "
-                    "driver keeps "
-                    "it until a job's last try, and the group then continues without that job\n");
+            a->out,
+            "note: ordered needs workers that retry with release; a framework that retries by a "
+            "new put, as Symfony and Rails do, loses the order; Laravel's own driver keeps it "
+            "until a job's last try, and the group then continues without that job\n");
     }
     cb_buf_fini(&a->overflow);
 }

@@ -344,9 +344,11 @@ static unsigned answer_call(struct dashboard_args *a, struct cb_buf *body)
         return 403;
     }
     if (!read_args(a->call->request, a, body) ||
-        (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body)) ||
-        (route->answer == post_pause_group && a->group == NULL &&
-         !CB_FAIL(body, "the request has no group"))) {
+        (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body))) {
+        return 400;
+    }
+    if (route->answer == post_pause_group && a->group == NULL) {
+        cb_buf_append_str(body, "the request has no group");
         return 400;
     }
     a->op = route->op;

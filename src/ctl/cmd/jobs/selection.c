@@ -28,7 +28,7 @@ static bool parse_age(struct cli *cli, const struct selection_options *o, struct
     }
     s->filter.has_age = o->older_than != NULL || o->newer_than != NULL;
     s->filter.min_age_ms = (uint64_t)older_s * 1000;
-    s->filter.age_below_ms = o->newer_than != NULL ? (uint64_t)newer_s * 1000 : 0;
+    s->filter.age_below_ms = (uint64_t)newer_s * 1000;
     if (o->newer_than != NULL && newer_s <= older_s) {
         return CB_FAIL(&cli->error, "no job can match: --newer-than must be above %s",
                        older_s > 0 ? "--older-than" : "0");
