@@ -27,7 +27,6 @@ struct list_options {
 /* ---- tubes ---- */
 
 #define TUBES_EXPLAINED 10
-#define FLUSH_BYTES (32 * CB_KIB) /* fits a pipe, so its reader can work meanwhile */
 
 static void explain_trouble(struct cb_buf *out, const struct ctl_tubes *t)
 {
@@ -89,7 +88,7 @@ static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
 static void note_blocked_groups(struct cli *cli, const struct ctl_tubes *tubes)
 {
     const struct wire_tube_row *t = ctl_tubes_longest_blocked(tubes);
-    if (t != NULL && !isatty(STDOUT_FILENO)) {
+    if (t != NULL && !cli->json && !isatty(STDOUT_FILENO)) {
         cli_flush(cli);
         fprintf(stderr, "A group has been blocked for %s; see: coolbeans policy show '%.*s'\n",
                 ctl_text_time(t->groups.blocked_ms).text, CTL_TEXT(t->name));
@@ -135,16 +134,12 @@ static void print_activity(struct cb_buf *out, const struct ctl_tubes *tubes)
     cli_table_flush(&table, out);
 }
 
-static void print_tubes_json(struct cli *cli, const struct ctl_tubes *tubes)
+static void print_tubes_json(struct cb_buf *out, const struct ctl_tubes *tubes)
 {
-    struct cb_buf *out = &cli->out;
     cb_buf_append_str(out, "{\"tubes\":[");
     for (size_t i = 0; i < tubes->n; i++) {
         cb_buf_append_str(out, i > 0 ? ",\n" : "\n");
         ctl_json_append_tube(out, tubes, &tubes->rows[i]);
-        if (cb_buf_len(out) >= FLUSH_BYTES) {
-            cli_flush(cli);
-        }
     }
     cb_buf_append_str(out, "]}\n");
 }
@@ -163,14 +158,11 @@ static enum cli_exit run_tubes(struct cli *cli)
     if (ok) {
         ctl_tubes_filter(&tubes, cli->operands[0] != NULL ? cli->operands[0] : "");
         ctl_tubes_sort(&tubes, (enum ctl_tube_order)order);
-        if (cli->json) {
-            print_tubes_json(cli, &tubes);
-        } else {
-            (o->activity             ? print_activity
-             : isatty(STDOUT_FILENO) ? print_states
-                                     : print_tubes)(&cli->out, &tubes);
-            note_blocked_groups(cli, &tubes);
-        }
+        (cli->json               ? print_tubes_json
+         : o->activity           ? print_activity
+         : isatty(STDOUT_FILENO) ? print_states
+                                 : print_tubes)(&cli->out, &tubes);
+        note_blocked_groups(cli, &tubes);
     }
     ctl_tubes_fini(&tubes);
     return ok ? CLI_DONE : CLI_FAILED;
