@@ -399,7 +399,7 @@ void clients_unblock(struct engine *e);
 void clients_tick(struct engine *e);
 
 /* client_abandoned.c */
-/* Drops unsent puts whose clients have left. Returns true if there were any. */
-bool clients_drop_abandoned(struct engine *e);
+/* Drops unsent puts whose clients have left. */
+void clients_drop_abandoned(struct engine *e);
 
 #endif

@@ -89,7 +89,7 @@ static uint64_t drop_queued_puts(struct engine *e, uint64_t wait_ns)
     return dropped;
 }
 
-bool clients_drop_abandoned(struct engine *e)
+void clients_drop_abandoned(struct engine *e)
 {
     e->sweep_ns = e->env.now_ns + SWEEP_NS;
     uint64_t wait_ns = session_is_fenced(e->session) ? WAIT_WHEN_FENCED_NS : WAIT_NS;
@@ -98,5 +98,4 @@ bool clients_drop_abandoned(struct engine *e)
     if (dropped > 0) {
         leader_log(e->leader, ENGINE_NOTE_PUTS_DROPPED, dropped, "");
     }
-    return dropped > 0;
 }

@@ -121,7 +121,8 @@ void clients_unblock(struct engine *e)
 void clients_tick(struct engine *e)
 {
     uint64_t now_ns = e->env.now_ns;
-    if (!session_is_attached(e->session) && now_ns >= e->sweep_ns && clients_drop_abandoned(e)) {
+    if (!session_is_attached(e->session) && now_ns >= e->sweep_ns) {
+        clients_drop_abandoned(e);
         clients_unblock(e);
     }
     scope_tick(e);

@@ -151,6 +151,23 @@ static void pipelines_yield_and_take_turns(void **state)
     assert_in_range(later[2], later[1] - 60, later[1] + 60);
 }
 
+/* Otherwise the proxy would not see the client leave, and its abandoned puts would run. */
+static void an_outage_ends_the_yielding(void **state)
+{
+    (void)state;
+    char put[4100];
+    (void)snprintf(put, sizeof(put), "put 0 0 60 4000\r\n%04000d\r\n", 0);
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_connect(&r, 0);
+    while (r.clients[0].reading) {
+        rig_write(&r, 0, put);
+    }
+    rig_closed(&r, "", "");
+    rig_sleep(&r, 500);
+    rig_flush(&r);
+    assert_true(r.clients[0].reading);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -162,6 +179,7 @@ int main(void)
         TEST(a_blocked_resend_is_reported_once),
         TEST(an_older_leader_sets_no_limit),
         cmocka_unit_test_teardown(pipelines_yield_and_take_turns, teardown),
+        cmocka_unit_test_teardown(an_outage_ends_the_yielding, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
