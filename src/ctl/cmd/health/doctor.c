@@ -8,12 +8,17 @@
 
 struct doctor_options {
     bool tubes;
+    uint64_t timeout_ns;
 };
 
 static enum cli_exit run_doctor(struct cli *cli)
 {
     static const enum cli_exit statuses[] = {
         [DOCTOR_NOTE] = CLI_DONE, [DOCTOR_WARNING] = CLI_FAILED, [DOCTOR_ERROR] = CLI_UNAVAILABLE};
+    const struct doctor_options *o = cli->options;
+    if (o->timeout_ns != 0) {
+        cli->timeout_ns = cli->given_timeout_ns = o->timeout_ns;
+    }
     const struct ctl_targets *t = ctl_resolve(cli);
     if (t == NULL) {
         return CLI_FAILED;
@@ -24,7 +29,7 @@ static enum cli_exit run_doctor(struct cli *cli)
     if (ctl_status_leader(&facts.status) != NULL) {
         ctl_history_survey(t, &facts.history);
     }
-    facts.warns_of_tubes = ((const struct doctor_options *)cli->options)->tubes;
+    facts.warns_of_tubes = o->tubes;
     doctor_judge(&facts, &report);
     (cli->json ? doctor_print_json : doctor_print_text)(&facts, &report, stdout);
     enum cli_exit status = report.n > 0 ? statuses[report.findings[0].severity] : CLI_DONE;
@@ -36,6 +41,7 @@ static enum cli_exit run_doctor(struct cli *cli)
 static const struct cb_option doctor_flags[] = {
     {CLI_OPTION(doctor_options, tubes, "tubes", FLAG, NULL),
      .help = "count a tube that is full, looping or 15 minutes without workers as a warning"},
+    {CLI_OPTION(doctor_options, timeout_ns, "t", DURATION, "TIME")}, /* unambiguous up to 0.6.0 */
 };
 
 const struct cli_command cmd_doctor = {
