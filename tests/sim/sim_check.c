@@ -175,6 +175,11 @@ static _Noreturn void on_violation(void *data, const char *property, const char 
     sim_fail(data, property, "%s", sentence);
 }
 
+static bool excuses_slow_expiry(void *data)
+{
+    return sim_flood_changes_max(data) != 0 && sim_excuse(data, SIM_EXCUSE_small_commits);
+}
+
 void sim_check_start(struct sim *s)
 {
     const struct sim_oracle_env env = {
@@ -183,6 +188,7 @@ void sim_check_start(struct sim *s)
         .bounds = &s->options.bounds,
         .fail = on_violation,
         .is_durable = is_durable,
+        .excuses_slow_expiry = excuses_slow_expiry,
         .on_result = sim_answers_result,
         .on_given_away = given_away,
         .on_closed_grant = sim_answers_closed_grant,

@@ -129,12 +129,15 @@ void sim_oracle_check_overdue(struct sim_oracle *o)
     for (uint32_t i = 0; m->policies.n > 0 && id == 0 && i < m->n_jobs; i++) {
         id = model_is_overdue(m, m->jobs[i]) ? m->jobs[i]->id : 0;
     }
-    /* With small limits an entry expires one job, and hundreds can be ahead of this one. */
+    bool waits = id != 0 && id == o->overdue_id;
     bool is_idle = m->n_actions[CB_ACTION_EXPIRED] == o->n_expired;
     o->n_expired = m->n_actions[CB_ACTION_EXPIRED];
-    o->overdue_entries = id != 0 && id == o->overdue_id ? o->overdue_entries + is_idle : 0;
+    o->overdue_entries = waits ? o->overdue_entries + 1 : 0;
+    o->overdue_idle_entries = waits ? o->overdue_idle_entries + is_idle : 0;
     o->overdue_id = id;
-    if (o->overdue_entries > OVERDUE_ENTRIES_MAX) {
+    if (o->overdue_idle_entries > OVERDUE_ENTRIES_MAX ||
+        (o->overdue_entries == OVERDUE_ENTRIES_MAX + 1 &&
+         (o->env.excuses_slow_expiry == NULL || !o->env.excuses_slow_expiry(o->env.data)))) {
         sim_oracle_violated(o, "P20", "job %" PRIu64 " is overdue, and no leader expires it", id);
     }
 }
