@@ -14,12 +14,14 @@ struct jsm_stream {
     struct jsm *machine;
     struct jsm_job *job; /* the machine's only one, which is in no queue; may be NULL */
     enum cb_state state; /* in its record */
+    bool has_all_tubes;
 };
 
 void jsm_stream_init(struct jsm_stream *s);
 void jsm_stream_fini(struct jsm_stream *s);
 /* Takes the next record, in the order of the keys. Sets `out` to the job that the record completes,
- * or its id to 0. The job is borrowed until the next call. */
+ * or its id to 0. The job is borrowed until the next call. From the first job on, the machine has
+ * all tubes and pauses. */
 CB_MUST_USE bool jsm_stream_record(struct jsm_stream *s,
                                    struct cb_span key,
                                    struct cb_span value,

@@ -62,6 +62,10 @@ bool jsm_stream_record(struct jsm_stream *s,
     if (kind != JSM_RECORD_JOB || numbers.b != 0) { /* a body without a job is a result's */
         return true;
     }
+    if (!s->has_all_tubes && !jsm_load_order_tubes(m)) {
+        return false;
+    }
+    s->has_all_tubes = true;
     cb_reader_init(&l.r, value);
     s->job = jsm_job_load(&l, &s->state);
     return s->job != NULL;

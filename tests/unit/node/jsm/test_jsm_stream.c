@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "node/jsm/jsm_group.h"
 #include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
@@ -18,6 +19,7 @@
 enum { SEEDS = 6, ENTRIES = 300 };
 
 static unsigned n_deferred[CB_STATE_BURIED + 1]; /* by the state in the record */
+static unsigned n_group_pauses;
 
 static void describe_job(const struct jsm *m, const struct jsm_job_view *v, struct cb_buf *out)
 {
@@ -40,8 +42,28 @@ static void describe_job(const struct jsm *m, const struct jsm_job_view *v, stru
     cb_extras_put(out, &v->extras, JSM_LEVEL_MAX);
 }
 
+/* A backup writes this before its first job. */
+static void describe_head(const struct jsm *m, struct cb_buf *out)
+{
+    cb_put_u64(out, jsm_read_next_id(m));
+    for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
+        struct jsm_tube_view t;
+        struct cb_span group;
+        uint64_t left_ns;
+        assert_true(jsm_read_tube(m, jsm_read_tube_name(m, i), &t));
+        cb_put_bytes(out, jsm_read_tube_name(m, i));
+        cb_put_u64(out, t.pause_left_ns);
+        for (uint32_t k = 0; (group = jsm_read_group_pause(m, i, k, &left_ns)).len > 0; k++) {
+            cb_put_bytes(out, group);
+            cb_put_u64(out, left_ns);
+            n_group_pauses++;
+        }
+    }
+}
+
 static void describe_rest(const struct jsm *m, struct cb_buf *out)
 {
+    describe_head(m, out);
     cb_put_bytes(out, cb_buf_span(&jsm_read_policies(m)->bytes));
     for (uint32_t i = 0; i < jsm_read_schedules(m)->n; i++) {
         cb_put_bytes(out, jsm_read_schedule(m, i)->bytes);
@@ -67,6 +89,7 @@ stream(const struct jsm_store *store, uint64_t digest, uint32_t missing, struct 
         ok = i == missing || jsm_stream_record(&s, cb_span(r->key, r->key_len),
                                                cb_span(r->value, r->value_len), &job);
         if (ok && job.id != 0) {
+            describe_head(s.machine, out);
             describe_job(s.machine, &job, out);
             n_deferred[s.state] += job.state != s.state;
         }
@@ -87,6 +110,7 @@ static void compare(const struct jsm_store *store, uint64_t digest)
     for (const struct jsm_store_record *r = store->records; r < store->records + store->n; r++) {
         struct jsm_job_view job;
         if (jsm_read_job(whole, jsm_seed_body_id(cb_span(r->key, r->key_len)), &job)) {
+            describe_head(whole, &wanted);
             describe_job(whole, &job, &wanted);
         }
     }
@@ -129,7 +153,7 @@ static void a_stream_equals_a_load(CB_UNUSED void **state)
         }
     }
     assert_true(n_deferred[CB_STATE_DELAYED] > 0 && n_deferred[CB_STATE_BURIED] > 0 &&
-                n_deferred[CB_STATE_RESERVED] > 0);
+                n_deferred[CB_STATE_RESERVED] > 0 && n_group_pauses > 0);
 }
 
 int main(void)
