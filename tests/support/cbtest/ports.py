@@ -5,7 +5,7 @@ import socket
 
 # Below the kernel's range for outgoing connections, so that none takes a port while its daemon is down.
 PORTS = range(12000, 20000, 4)
-_reservations = []
+_reservations = {}
 
 
 def _is_free(port):
@@ -28,7 +28,7 @@ def free_port():
         except OSError:
             reservation.close()
             continue
-        _reservations.append(reservation)
+        _reservations[port] = reservation
         if all(_is_free(port + i) for i in range(3)):
             return port
     raise OSError("no free port")
@@ -36,3 +36,8 @@ def free_port():
 
 def free_address():
     return f"127.0.0.1:{free_port()}"
+
+
+def release(address):
+    """For a test that would otherwise run out of ports. Nothing may use the address any more."""
+    _reservations.pop(int(address.rpartition(":")[2])).close()

@@ -1,0 +1,267 @@
+#!/usr/bin/env python3
+"""No script of the last release breaks.
+
+Each command line of that release's manual and help, and each route of its dashboard, runs without a terminal on a
+new cluster of each build. The exit status, the JSON's keys and types, and the jobs that remain must be equal. The new
+build may add keys, and accept what was a usage error. Any other difference must be in CORRECTIONS.
+"""
+
+import concurrent.futures
+import dataclasses
+import functools
+import json
+import pathlib
+import re
+import shlex
+import subprocess
+import tempfile
+import urllib.parse
+
+import old_scripts_cluster as cluster
+from old_scripts_cluster import BURIED, DEAD, DELAYED, FINISHED, READY, RESERVED
+
+from cbtest import ROOT, releases, testing, tool_calls
+from cbtest.cluster import PATIENCE_S
+from cbtest.dashboard import Visitor
+from cbtest.testing import check, equal, say, until
+
+# (a pattern for the case, a pattern for its difference, words of its row on the upgrade page)
+CORRECTIONS = [
+    ("GET failures", r"lacks GET failures\S*condition=retrying", "`failures` no longer ignores `condition=retrying`"),
+]
+
+# These need systemd or more hosts, or never exit, so they are only parsed. The tests in ../docs run them.
+PARSED_ONLY = {"serve", "dev", "stop-safely", "member add", "member move", "member replace", "migrate start",
+               "migrate finish", "dashboard", "tail", "top"}
+THREE_NODES = {"status", "doctor", "can-stop", "upgrade-plan", "compact", "member list", "member remove",
+               "transfer-leader"}
+# What stands in for the manual's placeholders, hosts and paths. Each pattern matches a whole argument.
+STAND_INS = {
+    r"TUBE|PATTERN|QUEUE": "emails", r"ID(\.\.\.)?": str(BURIED), r"NAME|n[2-5]|q-coolbeans-\d": "{member}",
+    r"[\w.-]+:11[34]00": "{proxy}", r"([\w.-]+:11301,?)+": "{nodes}", r"ca": "prod", r"FILE|\w+\.backup": "jobs.backup",
+    r"/var/lib/beanstalkd\S*": "binlog", r"/var/lib/coolbeans/node|ASIDE|DIR": "{data}", r"\$dir": "root",
+    r"(prod/)?[ab]\.bundle": "prod/n1.bundle", r"(n\d|admin|web)\.bundle|revoked\.crl": r"prod/\g<0>",
+    r"\./[\w-]+|/usr/local/bin/\w+": "true",
+}
+
+SELECTIONS = ["", "&state=buried", "&condition=failed", "&condition=retrying", "&grep=order-76", "&grep=example.org",
+              "&grep=tenant%3D7", "&condition=failed&grep=example.org"]
+# A POST gets what the GET before it has returned, as on the page.
+REQUESTS = [
+    *([f"GET {route}?tube={tube}{selection}" for tube in ("emails", "failed", "") for selection in SELECTIONS]
+      for route in ("jobs", "unfinished", "failures", "finished")),
+    [f"GET {route}?tube={tube}" for tube in ("emails", "ledger", "missing", "")
+     for route in ("overview", "policy", "groups", "schedules", "workers", "namespaces")],
+    *([f"GET job?id={job}", f"POST {route}?id={job}"] for route in ("delete", "kick", "redrive-job")
+      for job in (READY, DEAD, FINISHED, DELAYED, RESERVED, BURIED)),
+    *([f"GET {count}?tube={tube}{selection}", f"POST {route}?"] for selection in SELECTIONS
+      for count, route, tube in (("count", "clear", "emails"), ("redrive-count", "redrive", "failed"))),
+    ["GET count?tube=reindex", "POST clear?"], ["GET count?tube=ledger&group=acme", "POST clear?"],
+    ["GET redrive-count?tube=emails", "POST redrive?"], ["POST kick-buried?tube=emails"],
+    ["POST pause?tube=emails&time=1h"],
+]
+PASSED_ON = "list", "tube", "state", "kicks", "fingerprint"
+EXIT_USAGE = 2
+# A certificate and an older leader each change the way that a command takes.
+UPGRADED, WITH_TLS, OLD_DAEMONS = SETUPS = "upgraded", "with TLS", "old daemons"
+
+
+@dataclasses.dataclass
+class Outcome:
+    statuses: dict = dataclasses.field(default_factory=dict)
+    shapes: set = dataclasses.field(default_factory=set)
+    state: set = dataclasses.field(default_factory=set)
+
+
+def shape(value, path):
+    """Yields each key, and the type of its value. A null has no type, so that a value may replace it."""
+    yield path
+    if value is not None:
+        yield f"{path}: {'number' if type(value) in (int, float) else type(value).__name__}"
+    for key, item in value.items() if isinstance(value, dict) else ():
+        yield from shape(item, f"{path}.{key}")
+    for item in value if isinstance(value, list) else ():
+        yield from shape(item, f"{path}[]")
+
+
+def json_of(text):
+    try:
+        return json.loads(text)
+    except ValueError:
+        return None
+
+
+def differences(old, new):
+    return {*(f"{step} is {new.statuses[step]}, not {status}" for step, status in old.statuses.items()
+              if new.statuses[step] != status),
+            *(f"lacks {fact}" for fact in (old.shapes - new.shapes) | (old.state - new.state)),
+            *(f"has {fact}" for fact in new.state - old.state)}
+
+
+def compare(options, run, nodes, setups):
+    """Returns the last release's outcome, and the differences from it."""
+    old, new = releases.programs(options, options.release), options.bin
+
+    @functools.cache
+    def outcome(daemons, tool, tls):
+        with cluster.filled(options, daemons, tool, tls, nodes) as (c, worker):
+            return run(c, worker)
+
+    found = set()
+    for name in [] if EXIT_USAGE in outcome(old, old, False).statuses.values() else setups:
+        daemons, tls = old if name == OLD_DAEMONS else new, name == WITH_TLS
+        found |= {f"{name}: {text}" for text in differences(outcome(old, old, tls), outcome(daemons, new, tls))}
+    return outcome(old, old, False), found
+
+
+def compare_all(options, cases):
+    """`cases` is {name: (a function that returns an Outcome, the number of nodes, the setups)}."""
+    def unexplained(name):
+        old, found = compare(options, *cases[name])
+        if found:  # a status also has figures that a young cluster has not always measured yet
+            found &= compare(options, *cases[name])[1]
+        left = sorted(text for text in found
+                      if not any(re.search(case, name) and re.search(what, text) for case, what, _ in CORRECTIONS))
+        say("\n    ".join([f"{name[:110]}: {sorted(set(old.statuses.values()))}, {len(found)} differences", *left]))
+        return left
+
+    names = [name for name in cases if re.search(options.only, name)]
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        broken = [name for name, left in zip(names, pool.map(unexplained, names)) if left]
+    say(f"{len(names)} cases")
+    equal(broken, [], "cases with differences")
+
+
+# ---- command lines ----
+
+def localize(c, command, words):
+    """Returns the arguments for this cluster and its folder."""
+    def stand_in(word):
+        return next((found.expand(text).format_map(names) for pattern, text in STAND_INS.items()
+                     if (found := re.fullmatch(pattern, word))), word)
+
+    data = "new-data" if "--as" in words else c.tls.data("n1") if c.tls else c.data["n1"]
+    names = {"member": c.names[-1], "proxy": c.listen, "nodes": c.addresses(), "data": data}
+    more = {"install": ["--root=root"], "bench": ["--time=1s"]}.get(command["name"], [])
+    if "proxy" in command["options"] and not {"--proxy", "--address", "--nodes", "--data-dir", "--from"} & {*words}:
+        more.append(c.via_nodes if c.tls else c.via_proxy)
+    return with_options([*map(stand_in, words)], *more)
+
+
+def with_options(words, *more):
+    end = words.index("--") if "--" in words else len(words)
+    return (*words[:end], *more, *words[end:])
+
+
+def run_worker(c, client, words):
+    """Stops `work` when its tube has no job left to run, and returns its exit status."""
+    def has_ended():
+        return process.poll() is not None or client.stats_tube(words[1])["current-jobs-ready"] == 0
+
+    client.use(words[1])
+    client.put(b"work")
+    with c.tool.running(*words) as process:
+        until("the worker has taken all jobs", 3 * PATIENCE_S, has_ended)
+        process.terminate()
+        process.communicate(timeout=PATIENCE_S)
+        return process.returncode
+
+
+def run_line(old, command, line, c, worker):
+    name, words = command["name"], localize(c, command, line)
+    cluster.add_files(c, old, words)
+    if name == "work" and "--" in words:
+        # A job that has failed may be ready again by now, so only its existence counts.
+        return Outcome({"exit status": run_worker(c, worker, words)},
+                       state={fact.partition(":")[0] for fact in cluster.state(worker) if fact.startswith("job")})
+    if name in ("restore", "import") and "--add" not in words:
+        cluster.empty(worker)
+    if "--data-dir" in words:
+        c.stop_all()
+    done = c.tool(*words, code=None, feed=b"body")
+    # The jobs of a new schedule and of a benchmark depend on the time.
+    has_state = "--data-dir" not in words and name not in ("schedule set", "bench")
+    return Outcome({"exit status": done.returncode}, set(shape(json_of(done.stdout), "JSON")),
+                   cluster.state(worker) if has_state else set())
+
+
+def old_lines(options, old):
+    with tempfile.TemporaryDirectory(dir=options.work) as folder:
+        archive = subprocess.check_output([*releases.GIT, "archive", options.release, "README.md", "docs", "deploy"])
+        subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+        return sorted({*tool_calls.in_manual(pathlib.Path(folder)), *tool_calls.in_help(old)})
+
+
+def command_lines(options):
+    old = releases.programs(options, options.release)
+    commands, cases, parsed = tool_calls.commands(old), {}, 0
+    for kind, words in old_lines(options, old):
+        command = commands.get(" ".join(words[:2])) or commands.get(words[0])
+        if command and command["name"] not in PARSED_ONLY:
+            for_scripts = [f"--{o}" for o in ("json", "yes") if o in command["options"] and f"--{o}" not in words]
+            for line, setups in (words, [UPGRADED]), (with_options(words, *for_scripts), SETUPS):
+                cases[shlex.join(line)] = (functools.partial(run_line, old, command, line),
+                                           3 if command["name"] in THREE_NODES else 1, setups)
+        elif kind == "whole":
+            subprocess.run([options.bin.parent / "tests/parse_command", kind, *words], check=True)
+            parsed += 1
+    say(f"{parsed} lines are only parsed")
+    check(len(cases) > parsed, "the manual's command lines were not found")
+    compare_all(options, cases)
+
+
+# ---- the dashboard ----
+
+def run_requests(requests, c, worker):
+    outcome, answer = Outcome(), None
+    with c.tool.using(c.via_nodes if c.tls else c.via_proxy).dashboard() as url:
+        parts = urllib.parse.urlsplit(url)
+        for request in requests:
+            method, path = request.split()
+            if method == "POST" and answer:
+                path += "&" + urllib.parse.urlencode({key: answer[key] for key in PASSED_ON if key in answer})
+            response = Visitor(parts.netloc).send(method, parts.path[1:] + path).getresponse()
+            answer = json_of(response.read())
+            outcome.statuses[request] = response.status
+            outcome.shapes |= set(shape(answer, request))
+    outcome.state = cluster.state(worker)
+    return outcome
+
+
+def routes(options):
+    source = subprocess.check_output([*releases.GIT, "grep", "-h", '{"\\(GET\\|POST\\)"', options.release, "--",
+                                      "src/ctl/*dashboard_api.c"], text=True)
+    released = {" ".join(route) for route in re.findall(r'{"(\w+)", "([\w-]+)"', source)}
+    equal(released - {request.partition("?")[0] for requests in REQUESTS for request in requests}, set(),
+          "routes without a request")
+    compare_all(options, {", ".join(requests): (functools.partial(run_requests, requests), 1, SETUPS)
+                          for requests in REQUESTS})
+
+
+def abbreviations(options):
+    """A new option can make the abbreviation of an old one ambiguous."""
+    def unique(names):
+        starts = [name[:end] for name in names for end in range(1, len(name) + 1)]
+        return {*names, *(start for start in starts if starts.count(start) == 1)}
+
+    old, new = (tool_calls.commands(folder) for folder in (releases.programs(options, options.release), options.bin))
+    equal([f"{name} --{lost}" for name in old for lost in unique(old[name]["options"]) - unique(new[name]["options"])],
+          [], "options that are refused now")
+
+
+def corrections_are_documented(_options):
+    page = (ROOT / "docs/operations/upgrade.md").read_text().split("\n### From ")[1]
+    equal([row for _, _, row in CORRECTIONS if row not in page], [], "corrections without a row")
+
+
+if __name__ == "__main__":
+    testing.isolate()
+    for hidden in "/etc/coolbeans", "/var/lib/coolbeans", "/run/systemd":  # for a path without a stand-in
+        if pathlib.Path(hidden).is_dir():
+            subprocess.run(["mount", "-t", "tmpfs", "none", hidden], check=True)
+    parser = testing.parser(__doc__)
+    parser.add_argument("--release", default=releases.LAST, help="the commit to compare with")
+    parser.add_argument("--only", default="", metavar="PATTERN", help="run only the cases that match")
+    chosen = testing.parse(parser)
+    releases.skip_without(chosen.release)
+    testing.main([corrections_are_documented, abbreviations, routes, command_lines], chosen)
