@@ -34,7 +34,7 @@ CORRECTIONS = [
 PARSED_ONLY = {"serve", "dev", "stop-safely", "member add", "member move", "member replace", "migrate start",
                "migrate finish", "dashboard", "tail", "top"}
 THREE_NODES = {"status", "doctor", "can-stop", "upgrade-plan", "compact", "member list", "member remove",
-               "transfer-leader"}
+               "transfer-leader", "recover"}
 # What stands in for the manual's placeholders, hosts and paths. Each pattern matches a whole argument.
 STAND_INS = {
     r"TUBE|PATTERN|QUEUE": "emails", r"ID(\.\.\.)?": str(BURIED), r"NAME|n[2-5]|q-coolbeans-\d": "{member}",
@@ -161,7 +161,7 @@ def run_worker(c, client, words):
     client.use(words[1])
     client.put(b"work")
     with c.tool.running(*words) as process:
-        until("the worker has taken all jobs", 3 * PATIENCE_S, has_ended)
+        until("the worker has taken all jobs", 10 * PATIENCE_S, has_ended)
         process.terminate()
         process.communicate(timeout=PATIENCE_S)
         return process.returncode

@@ -10,10 +10,12 @@ from cbtest.testing import until
 POLICIES = """\
 emails keep=24h max-attempts=2 dead-letter=failed
 exports group=json:tenant
+failed dead-letter=none
 ledger group=json:account ordered=yes
 mail* keep=24h
 reindex unique=json:user.id rate=1000/s
 shop/* max-attempts=5
+shop/failed dead-letter=none
 """
 # Due once in four years, so that it puts no job during a run.
 SCHEDULE = "--cron", "7 3 29 2 *", "--tube", "reports", "run"
