@@ -21,7 +21,7 @@ build_older()
         dpkg-deb -R "$package" "$WORK/content"
         sed -i 's/^Version: .*/Version: 0.2.0/' "$WORK/content/DEBIAN/control"
         cp "$programs/$name" "$WORK/content/usr/bin/"
-        [ "$name" != coolbeans ] || copy_old_libraries "$WORK/content/usr/lib/"
+        [ "$name" != coolbeans ] || copy_old_libraries "$programs/coolbeans-node" "$WORK/content/usr/lib/"
         dpkg-deb --root-owner-group -Znone -b "$WORK/content" "$WORK/old/${name}_0.2.0.deb" >/dev/null
     done
 }

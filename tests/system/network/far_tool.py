@@ -33,7 +33,8 @@ def defaults_work_far_away(net):
     equal((len(found["jobs"]), found["history_problems"]), (1, None), "the history")
     tool("doctor", code=(0, 1), host=laptop)
     tool("put", "default", "x", c.via_proxy, host=laptop)
-    for command in ("tubes", "member list", "can-stop n1", "clear default --yes", "backup file",
+    tool("backup", c.dir / "file", host=laptop)  # a host's commands start in the root directory
+    for command in ("tubes", "member list", "can-stop n1", "clear default --yes",
                     "policy set mail keep=1h", "transfer-leader", "stop-safely n2 --prepare --skip-config-check"):
         say(command)
         tool(*command.split(), host=laptop)
