@@ -42,14 +42,30 @@ static bool is_isolated(const struct health_table *t)
     return true;
 }
 
-/* An isolated leader assumes one stranded proxy, since its own host is the likely cause. The member
- * must have replied during this term: a fault between all hosts then causes only one transfer. */
+/* Returns true if the member has not replied since well before this leader's term. */
+static bool is_long_lost(const struct handover *h, const struct health_row *row)
+{
+    return row->contact.asked_ns <= cb_excess(h->following_ns, HEALTH_SURE_NS);
+}
+
+/* A single lost member is as likely to have the fault. The successor of an isolated leader stays,
+ * so that a fault between all hosts causes only one transfer. */
+static bool was_elected_in_isolation(const struct handover *h, const struct health_table *t)
+{
+    unsigned lost = 0;
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        lost += row->progress.id != t->self && is_long_lost(h, row);
+    }
+    return lost > 1 && lost == t->n - 1 && !t->leads_by_transfer;
+}
+
+/* An isolated leader assumes one stranded proxy, since its own host is the likely cause. */
 static uint32_t
 assumed_gain(const struct handover *h, const struct health_table *t, const struct health_row *row)
 {
     struct health_row reachable = *row;
     reachable.contact.missed = 0;
-    return row->contact.asked_ns > h->following_ns && keeps_up(t, row) &&
+    return (!is_long_lost(h, row) || was_elected_in_isolation(h, t)) && keeps_up(t, row) &&
            health_verdict(t, &reachable).can_lead;
 }
 

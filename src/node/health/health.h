@@ -84,6 +84,7 @@ struct health_table {
     uint64_t election_ms;
     uint64_t now_ns;   /* of the last update */
     uint64_t led_term; /* the term in which this member leads; 0: it does not */
+    bool leads_by_transfer;
     uint64_t commit_index, last_index;
     struct health_row rows[CB_CLUSTER_NODES_MAX]; /* in the order of Raft's configuration */
     size_t n;

@@ -148,6 +148,7 @@ void replica_status(struct replica *r, struct replica_status *out)
         .snapshot_index = replica_peek(r).snapshot.index,
         .appended = replica_appended(r),
         .installing = replica_peek(r).is_installing,
+        .leads_by_transfer = r->voting.request.disrupt_leader,
         .counters = r->counters,
     };
     struct replica_member members[CB_CLUSTER_NODES_MAX];

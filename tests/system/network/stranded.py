@@ -98,6 +98,27 @@ def a_firewall_that_passes_only_raft(net):
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
+def a_member_behind_that_firewall_wins_an_election(net):
+    s = Site(net)
+    s.drop(*(f"ip {side} {s.hosts[0].address} tcp dport 11301" for side in ("saddr", "daddr")))
+    s.recovers(lambda: s.clients[3].put(b"job"))
+    leader = s.c.leader()
+    other, = {"n2", "n3"} - {leader}
+    s.c.kill(other)
+    s.clients[3].put(b"job")  # which the other one lacks, so it cannot win
+    s.c.kill(leader)
+    s.c.start(other)
+    equal(s.c.leader(), "n1", "the winner")
+    s.recovers(lambda: s.clients[3].put(b"job"))
+
+
+def a_firewall_between_all_members(net):
+    s = Site(net)
+    s.drop(*(f"ip saddr {host.address} tcp dport 11301" for host in s.hosts))
+    s.serve(45, 3)
+    check(s.moves() <= 1, "leadership moves around")
+
+
 def a_followers_broken_host_does_not_get_to_lead(net):
     s = Site(net)
     s.drop(*large_packets_of(s.hosts[1]))
@@ -120,5 +141,6 @@ def a_proxy_that_reaches_one_follower(net):
 
 
 lab.main([a_path_that_drops_large_puts, a_new_firewall, a_path_that_drops_large_replies,
-          a_firewall_that_passes_only_raft, a_followers_broken_host_does_not_get_to_lead,
+          a_firewall_that_passes_only_raft, a_member_behind_that_firewall_wins_an_election,
+          a_firewall_between_all_members, a_followers_broken_host_does_not_get_to_lead,
           a_proxy_that_reaches_one_follower])

@@ -13,7 +13,8 @@ static struct health_table t;
 static struct handover h;
 static struct reach_list list;
 static struct health_report reports[4]; /* by id */
-static bool has_exchange;
+static bool has_exchange, by_transfer;
+static uint64_t silent_ms_of_3;
 static uint64_t successor;
 
 bool replica_transfer(struct replica *r, uint64_t id)
@@ -26,9 +27,11 @@ bool replica_transfer(struct replica *r, uint64_t id)
 /* Runs member 1 of three. Returns its successor as soon as it has one, or else 0. */
 static uint64_t run_as(enum replica_role role, unsigned seconds)
 {
-    const struct replica_status s = {.view = {.role = role, .term = 1},
-                                     .peers = {{.id = 1}, {.id = 2}, {.id = 3}},
-                                     .peer_count = 3};
+    const struct replica_status s = {
+        .view = {.role = role, .term = 1},
+        .peers = {{.id = 1}, {.id = 2}, {.id = 3, .silent_ms = silent_ms_of_3}},
+        .leads_by_transfer = by_transfer,
+        .peer_count = 3};
     for (successor = 0; seconds > 0 && successor == 0; seconds--) {
         health_update(&t, &s, t.now_ns + CB_NS_PER_S);
         for (uint64_t id = 1; id <= 3; id++) {
@@ -60,7 +63,8 @@ static int set_up(void **state)
     t = (struct health_table){.self = 1, .election_ms = 500};
     h = (struct handover){0};
     memset(reports, 0, sizeof reports);
-    has_exchange = true;
+    has_exchange = by_transfer = true;
+    silent_ms_of_3 = 0;
     return (int)lead(1);
 }
 
@@ -201,11 +205,38 @@ static void a_leader_that_loses_every_exchange_hands_over(void **state)
     assert_int_equal(lead(8), 3);
 }
 
-static void a_leader_that_never_had_an_exchange_stays(void **state)
+static void a_leader_that_loses_them_as_it_takes_over_hands_over(void **state)
+{
+    (void)state;
+    run_as(REPLICA_FOLLOWER, 1);
+    has_exchange = false;
+    assert_int_equal(lead(8), 2);
+}
+
+static void the_isolated_successor_of_an_isolated_leader_stays(void **state)
 {
     (void)state;
     has_exchange = false;
-    run_as(REPLICA_FOLLOWER, 1);
+    run_as(REPLICA_FOLLOWER, 8);
+    assert_int_equal(lead(700), 0);
+}
+
+static void an_isolated_member_that_wins_an_election_hands_over(void **state)
+{
+    (void)state;
+    has_exchange = by_transfer = false;
+    run_as(REPLICA_FOLLOWER, 60);
+    silent_ms_of_3 = 60000;
+    assert_int_equal(lead(6), 2);
+}
+
+static void a_winner_that_had_lost_only_the_other_survivor_stays(void **state)
+{
+    (void)state;
+    has_exchange = by_transfer = false;
+    run_as(REPLICA_FOLLOWER, 60);
+    health_record_report(&t, 3, &reports[3], 0);
+    silent_ms_of_3 = 60000;
     assert_int_equal(lead(700), 0);
 }
 
@@ -225,7 +256,10 @@ int main(void)
         TEST(a_stopping_leader_prefers_a_member_that_proxies_can_use),
         TEST(a_failed_transfer_is_repeated),
         TEST(a_leader_that_loses_every_exchange_hands_over),
-        TEST(a_leader_that_never_had_an_exchange_stays),
+        TEST(a_leader_that_loses_them_as_it_takes_over_hands_over),
+        TEST(the_isolated_successor_of_an_isolated_leader_stays),
+        TEST(an_isolated_member_that_wins_an_election_hands_over),
+        TEST(a_winner_that_had_lost_only_the_other_survivor_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
