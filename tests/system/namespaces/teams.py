@@ -171,7 +171,7 @@ def each_change_names_its_author(options):
         alice("delete", client.put(b"x"))
         alice("policy", "set", "mail", "expire=1d")
         alice("schedule", "set", "s", "--every", "1d", "--tube", "mail", "x")
-        alice("backup", "backup")
+        alice("backup", "backup", "--member", c.leader())  # a follower that is behind gets a second request
         equal(sorted(actions(c, "/operator/alice")), ["backup", "delete", "set-policies", "set-schedules"], "her lines")
 
 
