@@ -4,7 +4,7 @@
 import random
 
 from upgrade import LEVEL, Kept, restart_upgraded
-from with_policies import levels
+from with_policies import check_equal_states, levels
 
 from cbtest import releases, testing
 from cbtest.checker import check as violations
@@ -50,9 +50,7 @@ def upgrade(options):
                 until(f"feature level {LEVEL}", PATIENCE_S, lambda: levels(c) == {LEVEL})
                 kept.compare()
                 equal(load.closed(), [0, 0], "connections that closed")
-        for name in c.names:
-            until(f"{name} has compared its state", PATIENCE_S, lambda name=name: c.counter(name, "digests_same"))
-            equal(c.counter(name, "digests_differ"), 0, f"other states that {name} saw")
+        check_equal_states(c, PATIENCE_S)
         for tube, bodies in floods.items():
             check_kicked(c, tube, bodies)
         kept.delete()

@@ -27,7 +27,7 @@ from cbtest.testing import check, equal, say, until
 
 # (a pattern for the case, a pattern for its difference, words of its row on the upgrade page)
 CORRECTIONS = [
-    ("GET failures", r"lacks GET failures\S*condition=retrying", "`failures` no longer ignores `condition=retrying`"),
+    ("GET failures", r"lacks GET failures\S*condition=retrying", "`failures` honors `condition=retrying`"),
 ]
 
 # These need systemd or more hosts, or never exit, so they are only parsed. The tests in ../docs run them.
@@ -118,8 +118,9 @@ def compare_all(options, cases):
     """`cases` is {name: (a function that returns an Outcome, the number of nodes, the setups)}."""
     def unexplained(name):
         old, found = compare(options, *cases[name])
-        if found:  # a status also has figures that a young cluster has not always measured yet
-            found &= compare(options, *cases[name])[1]
+        # A status has figures that a young cluster has not always measured yet. Only those get a second try.
+        if lacking := {text for text in found if re.search(r": lacks (JSON|GET )", text)}:
+            found -= lacking - compare(options, *cases[name])[1]
         left = sorted(text for text in found
                       if not any(re.search(case, name) and re.search(what, text) for case, what, _ in CORRECTIONS))
         say("\n    ".join([f"{name[:110]}: {sorted(set(old.statuses.values()))}, {len(found)} differences", *left]))

@@ -82,6 +82,12 @@ def levels(c):
     return {until(f"the status of {name}", PATIENCE_S, lambda name=name: c.status(name))["level"] for name in c.names}
 
 
+def check_equal_states(c, seconds=60):
+    for name in c.names:
+        until(f"{name} has compared its state", seconds, lambda name=name: c.counter(name, "digests_same"))
+        equal(c.counter(name, "digests_differ"), 0, f"other states that {name} saw")
+
+
 def the_level_waits(c, old_level, old_names):
     """The leader is a new node, which knows every member's release when it names the old ones."""
     def names_them():
@@ -158,9 +164,7 @@ def upgrade_nodes(c, old, old_level, order, load, policies):
         restart_upgraded(c, name)
         the_level_waits(c, old_level, set(c.names) & set(c.bins))
         stage(f"{name} is upgraded")
-    for name in c.names:  # both releases have applied the same entries
-        until(f"{name} has compared its state", 60, lambda name=name: c.counter(name, "digests_same"))
-        equal(c.counter(name, "digests_differ"), 0, f"other states that {name} saw")
+    check_equal_states(c)  # both releases have applied the same entries
     equal(levels(c), {old_level}, "the feature levels before the last node")
     restart_upgraded(c, order[-1])
     until(f"feature level {LEVEL}", PATIENCE_S, lambda: levels(c) == {LEVEL})

@@ -163,7 +163,7 @@ static void an_outage_ends_the_yielding(void **state)
         rig_write(&r, 0, put);
     }
     rig_closed(&r, "", "");
-    rig_sleep(&r, 500);
+    rig_sleep(&r, 500); /* in simulated time, until the next sweep is due */
     rig_flush(&r);
     assert_true(r.clients[0].reading);
 }
