@@ -9,7 +9,6 @@
 #include "ctl/cli/ctl_text.h"
 
 #define TIMEOUT_NS (5 * CB_NS_PER_S) /* for a command whose --timeout means something else */
-#define TIMEOUT_MAX_NS (CB_NS_PER_S * 3600 * 24)
 
 /* The parser fills one struct, so a command's own options are stored behind the shared ones. */
 struct invocation {
@@ -57,7 +56,7 @@ static void add(struct cli_spec *spec, struct cb_option option)
 static void add_timeout(struct cli_spec *spec, const char *def)
 {
     struct cb_option option = {CLI_OPTION(cli, timeout_ns, "patience", DURATION, "TIME"),
-                               .min = CB_NS_PER_S, .max = TIMEOUT_MAX_NS};
+                               CLI_TIMEOUT_RANGE};
     add(spec, option); /* the name in release 0.2.0 */
     option.long_name = "timeout";
     option.def = def;

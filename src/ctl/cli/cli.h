@@ -15,6 +15,7 @@
 #include "common/sys/cb_options.h"
 
 #define CLI_NAMESPACE_VARIABLE "COOLBEANS_NAMESPACE"
+#define CLI_TIMEOUT_RANGE .min = CB_NS_PER_S, .max = (CB_NS_PER_S * 3600 * 24)
 #define CLI_OPTIONS_MAX 32          /* of one command, the shared ones included */
 #define CLI_BEANSTALKD "beanstalkd" /* under this name, the tool acts as `serve` */
 

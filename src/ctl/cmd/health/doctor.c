@@ -41,7 +41,8 @@ static enum cli_exit run_doctor(struct cli *cli)
 static const struct cb_option doctor_flags[] = {
     {CLI_OPTION(doctor_options, tubes, "tubes", FLAG, NULL),
      .help = "count a tube that is full, looping or 15 minutes without workers as a warning"},
-    {CLI_OPTION(doctor_options, timeout_ns, "t", DURATION, "TIME")}, /* unambiguous up to 0.6.0 */
+    /* It was unambiguous up to 0.6.0. */
+    {CLI_OPTION(doctor_options, timeout_ns, "t", DURATION, "TIME"), CLI_TIMEOUT_RANGE},
 };
 
 const struct cli_command cmd_doctor = {
