@@ -113,8 +113,11 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
 {
     bool can_lead = health_verdict(t, row).can_lead;
     switch (h->reason) {
-    case HANDOVER_STOP: /* the alternative is an election, which any voter may win */
-        return row->progress.role == REPLICA_VOTER && row->progress.silent_ms != UINT64_MAX;
+    case HANDOVER_STOP:
+        /* The alternative is an election, which any voter may win. An isolated member steps aside
+         * after an election, but not after a transfer. */
+        return row->progress.role == REPLICA_VOTER && row->progress.silent_ms != UINT64_MAX &&
+               row->contact.missed < HEALTH_MISSED;
     case HANDOVER_OPERATOR:
     case HANDOVER_DISK:
         return can_lead;

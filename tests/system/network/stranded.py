@@ -66,6 +66,10 @@ class Site:
             time.sleep(1)  # the test shows that nothing happens during this time
 
 
+def all_but_raft_of(host):
+    return [f"ip {side} {host.address} tcp dport 11301" for side in ("saddr", "daddr")]
+
+
 def large_packets_of(host):
     return [f"ip {side} {host.address} ip length > 1400" for side in ("saddr", "daddr")]
 
@@ -94,13 +98,13 @@ def a_path_that_drops_large_replies(net):
 
 def a_firewall_that_passes_only_raft(net):
     s = Site(net)
-    s.drop(*(f"ip {side} {s.hosts[0].address} tcp dport 11301" for side in ("saddr", "daddr")))
+    s.drop(*all_but_raft_of(s.hosts[0]))
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
 def a_member_behind_that_firewall_wins_an_election(net):
     s = Site(net)
-    s.drop(*(f"ip {side} {s.hosts[0].address} tcp dport 11301" for side in ("saddr", "daddr")))
+    s.drop(*all_but_raft_of(s.hosts[0]))
     s.recovers(lambda: s.clients[3].put(b"job"))
     leader = s.c.leader()
     other, = {"n2", "n3"} - {leader}
@@ -109,6 +113,19 @@ def a_member_behind_that_firewall_wins_an_election(net):
     s.c.kill(leader)
     s.c.start(other)
     equal(s.c.leader(), "n1", "the winner")
+    s.recovers(lambda: s.clients[3].put(b"job"))
+
+
+def the_leader_restarts_beside_only_that_member(net):
+    s = Site(net)
+    s.drop(*all_but_raft_of(s.hosts[0]))
+    s.recovers(lambda: s.clients[3].put(b"job"))
+    leader = s.c.leader()
+    other, = {"n2", "n3"} - {leader}
+    s.c.kill(other)
+    s.serve(3, 3)
+    s.c.stop(leader)
+    s.c.start(leader)
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
@@ -142,5 +159,5 @@ def a_proxy_that_reaches_one_follower(net):
 
 lab.main([a_path_that_drops_large_puts, a_new_firewall, a_path_that_drops_large_replies,
           a_firewall_that_passes_only_raft, a_member_behind_that_firewall_wins_an_election,
-          a_firewall_between_all_members, a_followers_broken_host_does_not_get_to_lead,
-          a_proxy_that_reaches_one_follower])
+          the_leader_restarts_beside_only_that_member, a_firewall_between_all_members,
+          a_followers_broken_host_does_not_get_to_lead, a_proxy_that_reaches_one_follower])

@@ -127,7 +127,10 @@ static void the_healthiest_member_succeeds(void **state)
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 2), 2);
     c->progress.silent_ms = UINT64_MAX;
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 0);
-    assert_int_equal(hand_over(HANDOVER_STOP, 0), 2);
+    assert_int_equal(hand_over(HANDOVER_STOP, 0), 0);
+    c->progress.silent_ms = 60000;
+    assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 0);
+    assert_int_equal(hand_over(HANDOVER_STOP, 0), 3);
 }
 
 static bool slow_leader_hands_over(uint64_t delay_ms, uint64_t write_ms)

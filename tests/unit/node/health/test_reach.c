@@ -186,6 +186,15 @@ static void a_stopping_leader_prefers_a_member_that_proxies_can_use(void **state
     assert_int_equal((handover_continue(&h, &t, NULL), successor), 3);
 }
 
+static void a_stopping_leader_leaves_unreachable_members_to_an_election(void **state)
+{
+    (void)state;
+    has_exchange = false;
+    run_as(REPLICA_FOLLOWER, 60);
+    assert_int_equal(lead(1), 0);
+    assert_false(handover_begin(&h, &t, HANDOVER_STOP, 0));
+}
+
 static void a_failed_transfer_is_repeated(void **state)
 {
     (void)state;
@@ -254,6 +263,7 @@ int main(void)
         TEST(a_faulty_member_that_wins_an_election_hands_over_again),
         TEST(leadership_does_not_return_for_ten_minutes),
         TEST(a_stopping_leader_prefers_a_member_that_proxies_can_use),
+        TEST(a_stopping_leader_leaves_unreachable_members_to_an_election),
         TEST(a_failed_transfer_is_repeated),
         TEST(a_leader_that_loses_every_exchange_hands_over),
         TEST(a_leader_that_loses_them_as_it_takes_over_hands_over),
