@@ -11,6 +11,7 @@ foreach(name IN ITEMS install operate going_over disaster tarball tarball_instal
   cb_add_test(package_${name} long 3600 ${here}/${name}.sh ${work})
   set_tests_properties(package_${name} PROPERTIES RESOURCE_LOCK cluster)
 endforeach()
+set_tests_properties(package_tarball PROPERTIES RUN_SERIAL ON) # it limits the time to the first job
 
 # The container image's commands, on the built programs. image.sh builds the real image, and needs buildah.
 cb_add_test(package_image_quick e2e 300 ${CB_PYTHON} ${here}/image.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
