@@ -48,15 +48,25 @@ static bool is_long_lost(const struct handover *h, const struct health_row *row)
     return row->contact.asked_ns <= cb_excess(h->following_ns, HEALTH_SURE_NS);
 }
 
-/* A single lost member is as likely to have the fault. The successor of an isolated leader stays,
- * so that a fault between all hosts causes only one transfer. */
+/* Returns true if a transfer made this member the leader soon after it lost the others, or after it
+ * stepped aside. That suggests a fault between all hosts, where another transfer would not help. */
+static bool follows_isolated_leader(const struct handover *h, const struct health_table *t)
+{
+    uint64_t last_ns = cb_excess(h->shunned_until_ns, HEALTH_SHUNNED_NS);
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        last_ns = cb_max(last_ns, row->progress.id != t->self ? row->contact.asked_ns : 0);
+    }
+    return t->leads_by_transfer && last_ns != 0 && h->following_ns < last_ns + PROXIES_INTERVAL_NS;
+}
+
+/* A single lost member is as likely to have the fault. */
 static bool was_elected_in_isolation(const struct handover *h, const struct health_table *t)
 {
     unsigned lost = 0;
     for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
         lost += row->progress.id != t->self && is_long_lost(h, row);
     }
-    return lost > 1 && lost == t->n - 1 && !t->leads_by_transfer;
+    return lost > 1 && lost == t->n - 1 && !follows_isolated_leader(h, t);
 }
 
 /* An isolated leader assumes one stranded proxy, since its own host is the likely cause. */
@@ -115,7 +125,7 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
     switch (h->reason) {
     case HANDOVER_STOP:
         /* The alternative is an election, which any voter may win. An isolated member steps aside
-         * after an election, but not after a transfer. */
+         * after an election, but not after every transfer. */
         return row->progress.role == REPLICA_VOTER && row->progress.silent_ms != UINT64_MAX &&
                row->contact.missed < HEALTH_MISSED;
     case HANDOVER_OPERATOR:

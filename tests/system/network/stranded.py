@@ -102,13 +102,19 @@ def a_firewall_that_passes_only_raft(net):
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
-def a_member_behind_that_firewall_wins_an_election(net):
+def site_with_a_leader_and_that_member(net):
+    """Returns the site, its leader, and the third member, which is down."""
     s = Site(net)
     s.drop(*all_but_raft_of(s.hosts[0]))
     s.recovers(lambda: s.clients[3].put(b"job"))
     leader = s.c.leader()
     other, = {"n2", "n3"} - {leader}
     s.c.kill(other)
+    return s, leader, other
+
+
+def a_member_behind_that_firewall_wins_an_election(net):
+    s, leader, other = site_with_a_leader_and_that_member(net)
     s.clients[3].put(b"job")  # which the other one lacks, so it cannot win
     s.c.kill(leader)
     s.c.start(other)
@@ -117,15 +123,18 @@ def a_member_behind_that_firewall_wins_an_election(net):
 
 
 def the_leader_restarts_beside_only_that_member(net):
-    s = Site(net)
-    s.drop(*all_but_raft_of(s.hosts[0]))
-    s.recovers(lambda: s.clients[3].put(b"job"))
-    leader = s.c.leader()
-    other, = {"n2", "n3"} - {leader}
-    s.c.kill(other)
+    s, leader, _ = site_with_a_leader_and_that_member(net)
     s.serve(3, 3)
     s.c.stop(leader)
     s.c.start(leader)
+    s.recovers(lambda: s.clients[3].put(b"job"))
+
+
+def a_transfer_makes_that_member_the_leader(net):
+    """A stopping leader of an older release makes such a transfer too."""
+    s, _, _ = site_with_a_leader_and_that_member(net)
+    s.serve(65, 3)
+    s.c.tool("transfer-leader", "n1", "--force", s.c.via_nodes)
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
@@ -159,5 +168,6 @@ def a_proxy_that_reaches_one_follower(net):
 
 lab.main([a_path_that_drops_large_puts, a_new_firewall, a_path_that_drops_large_replies,
           a_firewall_that_passes_only_raft, a_member_behind_that_firewall_wins_an_election,
-          the_leader_restarts_beside_only_that_member, a_firewall_between_all_members,
-          a_followers_broken_host_does_not_get_to_lead, a_proxy_that_reaches_one_follower])
+          the_leader_restarts_beside_only_that_member, a_transfer_makes_that_member_the_leader,
+          a_firewall_between_all_members, a_followers_broken_host_does_not_get_to_lead,
+          a_proxy_that_reaches_one_follower])

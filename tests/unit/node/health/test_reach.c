@@ -230,6 +230,16 @@ static void the_isolated_successor_of_an_isolated_leader_stays(void **state)
     assert_int_equal(lead(700), 0);
 }
 
+static void a_member_that_was_isolated_long_before_a_transfer_hands_over_once(void **state)
+{
+    (void)state;
+    has_exchange = false;
+    run_as(REPLICA_FOLLOWER, 70);
+    assert_int_equal(lead(6), 2);
+    run_as(REPLICA_FOLLOWER, 12);
+    assert_int_equal(lead(700), 0);
+}
+
 static void an_isolated_member_that_wins_an_election_hands_over(void **state)
 {
     (void)state;
@@ -268,6 +278,7 @@ int main(void)
         TEST(a_leader_that_loses_every_exchange_hands_over),
         TEST(a_leader_that_loses_them_as_it_takes_over_hands_over),
         TEST(the_isolated_successor_of_an_isolated_leader_stays),
+        TEST(a_member_that_was_isolated_long_before_a_transfer_hands_over_once),
         TEST(an_isolated_member_that_wins_an_election_hands_over),
         TEST(a_winner_that_had_lost_only_the_other_survivor_stays),
     };
