@@ -12,7 +12,7 @@ def term(c):
 
 def says_so(c):
     equal(c.process["copy"].wait(30), 78, "the exit status of the copy")
-    words = c.log("copy").splitlines()[-1]
+    words = c.lines("copy", "fatal: ")[-1]
     check("is a copy" in words and c.hosts["n3"].address in words, f"it says where the other one is: {words}")
 
 

@@ -28,7 +28,7 @@ def a_name_and_a_list_are_corrected(options):
         c.kill(leader)
         begin(c, leader, "n4", "--cluster", c.members("n1", "n2", "n3").replace(leader, "n4"))
         equal(c.process[leader].wait(ENDS_S), 78, "the exit status under another name")
-        words = c.log(leader).splitlines()[-1]
+        words = c.lines(leader, "fatal: ")[-1]
         check(f"--name {leader}" in words and f"coolbeans member replace {leader} n4=" in words, f"both ways: {words}")
 
 

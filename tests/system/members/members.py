@@ -26,7 +26,7 @@ def start_to_join(c, name):
 def last_words(c, name):
     """Of one that ends by itself, and is not to be started again like that."""
     equal(c.process[name].wait(ENDS_S), 78, f"the exit status of {name}")
-    return c.log(name).splitlines()[-1]
+    return c.lines(name, "fatal: ")[-1]
 
 
 def run(c, *words, code=0):

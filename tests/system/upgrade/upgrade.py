@@ -37,7 +37,7 @@ def go_back(c, name, old, refusal_status):
     c.bins[name] = old
     c.start(name)
     equal(c.process[name].wait(FOLLOWS_S), refusal_status, "the exit status of the old program on the new one's directory")
-    words = c.log(name).splitlines()[-1]
+    words = c.lines(name, "fatal: ")[-1]
     check("run the newer coolbeans" in words, f"what it says: {words}")
     shutil.rmtree(c.data[name])
     c.joiners.add(name)
