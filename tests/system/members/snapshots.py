@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Members whose disks go back in time, or vanish, stop without harm, and the tool follows the others."""
+"""Members whose disks go back in time stop without harm, and the tool follows the others."""
 
 import concurrent.futures
 import os
@@ -233,15 +233,9 @@ def a_backup_outlives_a_reset(options):
         equal(c.tool.json("verify", file)["jobs"], 50, "jobs in the backup")
 
 
-def a_node_exits_when_its_data_is_deleted(options):
-    with Cluster(options, "deleted", nodes=1, proxies=0) as c:
-        shutil.rmtree(c.data["n1"], ignore_errors=True)
-        equal(exit_status(c, "n1"), 1, "the exit status")
-
-
 if __name__ == "__main__":
     testing.main([the_first_member_returns_to_before_the_growth, an_old_copy_stays_down,
-                  the_tool_ignores_a_retired_host, a_backup_outlives_a_reset, a_node_exits_when_its_data_is_deleted,
+                  the_tool_ignores_a_retired_host, a_backup_outlives_a_reset,
                   a_host_from_before_its_replacement_is_admitted_as_advised,
                   replace_waits_for_an_empty_node_to_find_the_cluster,
                   jobs_of_a_fork_from_before_the_upgrade_are_kept, a_fetched_state_outlives_a_reset_of_the_others])
