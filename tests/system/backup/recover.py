@@ -46,6 +46,8 @@ def a_restarted_survivor_is_judged_by_its_log(options):
         wait_for_log(c, worse)
         c.tool.refuses(f"use --member {better}", "backup", file, "--nodes", c.grpc[worse], "--member", worse)
         c.tool.refuses("in use", "backup", file, "--data-dir", c.data[better])
+        shutil.copytree(c.data[better], c.dir / "copy")  # a pod's node cannot be stopped
+        equal(c.tool.json("backup", file, "--data-dir", c.dir / "copy")["jobs"], 220, "jobs in the copy")
         c.stop(better)
         equal(c.tool.json("backup", file, "--data-dir", c.data[better])["jobs"], 220, "jobs in the directory")
 

@@ -5,7 +5,7 @@ Under load, no job is lost and no put waits more than 3 s. Every new pod has a n
 """
 
 # runs: docs/operations/kubernetes.md#install:1,2,3 #upgrade #grow-and-shrink:1,2,3 #backups
-# runs: docs/operations/recovery.md#kubernetes:1,2,3,4,5
+# runs: docs/operations/recovery.md#kubernetes:1,2,3,4,5,6
 
 import contextlib
 import json
@@ -279,7 +279,10 @@ def no_second_cluster(r):
     for i in range(3):
         until(f"{NAME}-{i} waits to join", 60, lambda: "join.waits" in r.node(i).log("node"), 0.2)
     equal(r.status(), None, "a status with a leader")
-    for number in 3, 4, 5:
+    # The last leader may have sent entries that it could not commit.
+    printed = r.follow(RECOVERY, 3, codes={"backup": [0, 1]})
+    check("intact" in printed or "there is no leader" in printed.partition("coolbeans backup:")[2], printed)
+    for number in 4, 5, 6:
         r.follow(RECOVERY, number)
     with r.client() as client:
         equal(client.peek(job), (job, b"survivor"), "the restored job")
