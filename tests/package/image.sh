@@ -30,7 +30,7 @@ build()
     local base commit
     if [ ! -s "$BASE" ]; then
         mmdebstrap --quiet --variant=minbase --format=tar --dpkgopt='path-exclude=/usr/share/'{doc,man,locale}'/*' \
-            trixie "$BASE.new"
+            --dpkgopt='path-include=/usr/share/doc/*/copyright' trixie "$BASE.new"
         mv "$BASE.new" "$BASE"
     fi
     base=$(store from scratch)
