@@ -5,11 +5,13 @@ import contextlib
 import random
 import re
 import shutil
+import signal
 import time
 
 from cbtest import testing
 from cbtest.cluster import Cluster
 from cbtest.jobs import EVERYTHING, fill, populate, read_jobs, same_jobs
+from cbtest.repairs import copy_disk
 from cbtest.testing import check, equal, until
 
 
@@ -46,7 +48,9 @@ def a_restarted_survivor_is_judged_by_its_log(options):
         wait_for_log(c, worse)
         c.tool.refuses(f"use --member {better}", "backup", file, "--nodes", c.grpc[worse], "--member", worse)
         c.tool.refuses("in use", "backup", file, "--data-dir", c.data[better])
-        shutil.copytree(c.data[better], c.dir / "copy")  # a pod's node cannot be stopped
+        c.signal(better, signal.SIGSTOP)  # so soon after its start, it may still rename new log files
+        copy_disk(c.data[better], c.dir / "copy")  # as for a pod, whose node cannot be shut down
+        c.signal(better, signal.SIGCONT)
         equal(c.tool.json("backup", file, "--data-dir", c.dir / "copy")["jobs"], 220, "jobs in the copy")
         c.stop(better)
         equal(c.tool.json("backup", file, "--data-dir", c.data[better])["jobs"], 220, "jobs in the directory")
