@@ -59,6 +59,14 @@ static bool follows_isolated_leader(const struct handover *h, const struct healt
     return t->leads_by_transfer && last_ns != 0 && h->following_ns < last_ns + PROXIES_INTERVAL_NS;
 }
 
+/* The fault may be this member's after all, so it stays only for a while. The time grows, so that
+ * leadership moves ever more rarely if no member does better. */
+static bool stays_in_isolation(const struct handover *h, const struct health_table *t)
+{
+    return follows_isolated_leader(h, t) &&
+           t->now_ns - h->following_ns < cb_max(h->isolated_transfers, 1) * PROXIES_INTERVAL_NS;
+}
+
 /* A single lost member is as likely to have the fault. */
 static bool was_elected_in_isolation(const struct handover *h, const struct health_table *t)
 {
@@ -66,7 +74,7 @@ static bool was_elected_in_isolation(const struct handover *h, const struct heal
     for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
         lost += row->progress.id != t->self && is_long_lost(h, row);
     }
-    return lost > 1 && lost == t->n - 1 && !follows_isolated_leader(h, t);
+    return lost > 1 && lost == t->n - 1 && !stays_in_isolation(h, t);
 }
 
 /* An isolated leader assumes one stranded proxy, since its own host is the likely cause. */
@@ -125,7 +133,7 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
     switch (h->reason) {
     case HANDOVER_STOP:
         /* The alternative is an election, which any voter may win. An isolated member steps aside
-         * after an election, but not after every transfer. */
+         * sooner after an election than after a transfer. */
         return row->progress.role == REPLICA_VOTER && row->progress.silent_ms != UINT64_MAX &&
                row->contact.missed < HEALTH_MISSED;
     case HANDOVER_OPERATOR:
@@ -319,6 +327,7 @@ static void note_following(struct handover *h, const struct health_table *t)
 {
     if (h->gain.acted_ns != 0 && t->now_ns - h->gain.acted_ns < PROXIES_INTERVAL_NS) {
         h->shunned_until_ns = t->now_ns + HEALTH_SHUNNED_NS;
+        h->isolated_transfers++;
     }
     h->gain.acted_ns = 0;
     h->following_ns = t->now_ns;
@@ -331,6 +340,9 @@ void handover_check(struct handover *h, const struct health_table *t, struct han
     h->disk = disk;
     if (t->led_term == 0) {
         note_following(h, t);
+    }
+    if (!is_isolated(t)) {
+        h->isolated_transfers = 0;
     }
     track_gain(h, t);
     if (t->led_term == 0 || h->reachable_ns == 0 || !is_unreachable(t)) {

@@ -138,6 +138,14 @@ def a_transfer_makes_that_member_the_leader(net):
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
+def that_member_gets_leadership_back_at_once(net):
+    """It cannot tell this from a fault between all hosts, so it waits a minute."""
+    s, _, _ = site_with_a_leader_and_that_member(net)
+    s.c.tool("transfer-leader", "n1", "--force", s.c.via_nodes)
+    until("another leader", 60 + OUTAGE_MAX_S, lambda: s.c.leader() != "n1", every=1)
+    s.recovers(lambda: s.c.client(3, timeout=60).put(b"job"), kept=())
+
+
 def a_firewall_between_all_members(net):
     s = Site(net)
     s.drop(*(f"ip saddr {host.address} tcp dport 11301" for host in s.hosts))
@@ -169,5 +177,5 @@ def a_proxy_that_reaches_one_follower(net):
 lab.main([a_path_that_drops_large_puts, a_new_firewall, a_path_that_drops_large_replies,
           a_firewall_that_passes_only_raft, a_member_behind_that_firewall_wins_an_election,
           the_leader_restarts_beside_only_that_member, a_transfer_makes_that_member_the_leader,
-          a_firewall_between_all_members, a_followers_broken_host_does_not_get_to_lead,
-          a_proxy_that_reaches_one_follower])
+          that_member_gets_leadership_back_at_once, a_firewall_between_all_members,
+          a_followers_broken_host_does_not_get_to_lead, a_proxy_that_reaches_one_follower])

@@ -222,22 +222,37 @@ static void a_leader_that_loses_them_as_it_takes_over_hands_over(void **state)
     assert_int_equal(lead(8), 2);
 }
 
-static void the_isolated_successor_of_an_isolated_leader_stays(void **state)
+static void the_isolated_successor_of_an_isolated_leader_waits_a_minute(void **state)
 {
     (void)state;
     has_exchange = false;
     run_as(REPLICA_FOLLOWER, 8);
-    assert_int_equal(lead(700), 0);
+    assert_int_equal(lead(60), 0);
+    assert_int_equal(lead(6), 2);
 }
 
-static void a_member_that_was_isolated_long_before_a_transfer_hands_over_once(void **state)
+static void a_member_that_was_isolated_long_before_a_transfer_hands_over(void **state)
 {
     (void)state;
     has_exchange = false;
     run_as(REPLICA_FOLLOWER, 70);
     assert_int_equal(lead(6), 2);
-    run_as(REPLICA_FOLLOWER, 12);
-    assert_int_equal(lead(700), 0);
+}
+
+static void the_wait_grows_each_time_leadership_returns_until_the_isolation_ends(void **state)
+{
+    (void)state;
+    for (unsigned isolation = 0; isolation < 2; isolation++) {
+        has_exchange = true;
+        run_as(REPLICA_FOLLOWER, 1);
+        has_exchange = false;
+        assert_int_equal(lead(8), 2);
+        for (unsigned minutes = 1; minutes <= 3; minutes++) {
+            run_as(REPLICA_FOLLOWER, 12);
+            assert_int_equal(lead(60 * minutes), 0);
+            assert_int_equal(lead(6), 2);
+        }
+    }
 }
 
 static void an_isolated_member_that_wins_an_election_hands_over(void **state)
@@ -277,8 +292,9 @@ int main(void)
         TEST(a_failed_transfer_is_repeated),
         TEST(a_leader_that_loses_every_exchange_hands_over),
         TEST(a_leader_that_loses_them_as_it_takes_over_hands_over),
-        TEST(the_isolated_successor_of_an_isolated_leader_stays),
-        TEST(a_member_that_was_isolated_long_before_a_transfer_hands_over_once),
+        TEST(the_isolated_successor_of_an_isolated_leader_waits_a_minute),
+        TEST(a_member_that_was_isolated_long_before_a_transfer_hands_over),
+        TEST(the_wait_grows_each_time_leadership_returns_until_the_isolation_ends),
         TEST(an_isolated_member_that_wins_an_election_hands_over),
         TEST(a_winner_that_had_lost_only_the_other_survivor_stays),
     };
