@@ -70,10 +70,12 @@ class Release:
         pod = [pod for name, pod in self.pods.copy().items() if name.startswith(match[1])][-1]
         return shlex.join(["printf", "%s", pod.log(match[2] or next(iter(pod.containers)))])
 
-    def follow(self, section, number=1, host_is_dead=False, **how):
+    def follow(self, section, number=1, host_is_dead=False, survivor=None, **how):
         replace = {"helm install q ": rf"\g<0>{SHORTER} ", "coolbeans status": rf"\g<0> {PATIENT}"}
         if host_is_dead:
             replace["kubectl delete "] = r"\g<0>--force "
+        if survivor:
+            replace[f"{NAME}-3"] = survivor
         return manual.follow(section if "#" in section else PAGE + section, self.run, number, replace, **how)
 
     def node(self, ordinal):
@@ -279,11 +281,15 @@ def no_second_cluster(r):
     for i in range(3):
         until(f"{NAME}-{i} waits to join", 60, lambda: "join.waits" in r.node(i).log("node"), 0.2)
     equal(r.status(), None, "a status with a leader")
-    # The last leader may have sent entries that it could not commit.
-    printed = r.follow(RECOVERY, 3, codes={"backup": [0, 1]})
-    check("intact" in printed or "there is no leader" in printed.partition("coolbeans backup:")[2], printed)
+    # The last leader may have sent entries to only one survivor, and entries that it could not commit.
+    survivor, codes = None, {"backup": [0, 1]}
+    printed = r.follow(RECOVERY, 3, codes=codes)
+    if f"--member {NAME}-4" in printed:
+        survivor = f"{NAME}-4"
+        printed = r.follow(RECOVERY, 3, survivor=survivor, codes=codes)
+    check("intact" in printed or "--data-dir" in printed, printed)
     for number in 4, 5, 6:
-        r.follow(RECOVERY, number)
+        r.follow(RECOVERY, number, survivor=survivor)
     with r.client() as client:
         equal(client.peek(job), (job, b"survivor"), "the restored job")
 
