@@ -31,15 +31,30 @@ static bool keeps_up(const struct health_table *t, const struct health_row *row)
            row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index;
 }
 
-/* Returns true if no follower replies over gRPC, so that their proxies' reports cannot arrive. */
+/* Returns true if the member does not reply over gRPC, so its proxies' reports cannot arrive. */
+static bool is_lost(const struct health_table *t, const struct health_row *row)
+{
+    return row->progress.id != t->self && row->contact.missed >= HEALTH_MISSED;
+}
+
+static bool is_majority(const struct health_table *t, size_t count)
+{
+    return count > t->n / 2;
+}
+
+/* The count includes this member. */
+static uint32_t count_reached(const struct health_table *t)
+{
+    uint32_t count = 0;
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        count += !is_lost(t, row);
+    }
+    return count;
+}
+
 static bool is_isolated(const struct health_table *t)
 {
-    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        if (row->progress.id != t->self && row->contact.missed < HEALTH_MISSED) {
-            return false;
-        }
-    }
-    return true;
+    return !is_majority(t, count_reached(t));
 }
 
 /* Returns true if the member has not replied since well before this leader's term. */
@@ -54,7 +69,7 @@ static bool follows_isolated_leader(const struct handover *h, const struct healt
 {
     uint64_t last_ns = cb_excess(h->shunned_until_ns, HEALTH_SHUNNED_NS);
     for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        last_ns = cb_max(last_ns, row->progress.id != t->self ? row->contact.asked_ns : 0);
+        last_ns = cb_max(last_ns, is_lost(t, row) ? row->contact.asked_ns : 0);
     }
     return t->leads_by_transfer && last_ns != 0 && h->following_ns < last_ns + PROXIES_INTERVAL_NS;
 }
@@ -67,40 +82,52 @@ static bool stays_in_isolation(const struct handover *h, const struct health_tab
            t->now_ns - h->following_ns < cb_max(h->isolated_transfers, 1) * PROXIES_INTERVAL_NS;
 }
 
-/* A single lost member is as likely to have the fault. */
 static bool was_elected_in_isolation(const struct handover *h, const struct health_table *t)
 {
     unsigned lost = 0;
     for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        lost += row->progress.id != t->self && is_long_lost(h, row);
+        lost += is_lost(t, row) && is_long_lost(h, row);
     }
-    return lost > 1 && lost == t->n - 1 && !stays_in_isolation(h, t);
+    return !is_majority(t, t->n - lost) && !stays_in_isolation(h, t);
 }
 
-/* An isolated leader assumes one stranded proxy, since its own host is the likely cause. */
+/* An isolated leader assumes one stranded proxy, since its own host is the likely cause. If a
+ * majority runs beyond the fault, it assumes one for each member on its own side, whose proxies
+ * would otherwise keep it there. */
+static uint32_t count_assumed(const struct health_table *t)
+{
+    unsigned beyond = 0;
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        beyond += is_lost(t, row) && keeps_up(t, row);
+    }
+    return is_majority(t, beyond) ? count_reached(t) : 1;
+}
+
 static uint32_t
 assumed_gain(const struct handover *h, const struct health_table *t, const struct health_row *row)
 {
     struct health_row reachable = *row;
     reachable.contact.missed = 0;
-    return (!is_long_lost(h, row) || was_elected_in_isolation(h, t)) && keeps_up(t, row) &&
-           health_verdict(t, &reachable).can_lead;
+    bool qualifies = (!is_long_lost(h, row) || was_elected_in_isolation(h, t)) &&
+                     keeps_up(t, row) && health_verdict(t, &reachable).can_lead;
+    return qualifies ? count_assumed(t) : 0;
 }
 
 /* The member need not be healthy: workers must reach a full cluster to drain it. */
 static uint32_t reported_gain(const struct health_table *t, const struct health_row *row)
 {
-    return health_verdict(t, row).can_lead ? row->report.proxies_gained : 0;
+    return health_verdict(t, row).can_lead && !is_shunned(t, row) ? row->report.proxies_gained : 0;
 }
 
 /* Returns how many more proxies the member would serve than this leader does. */
 static uint32_t
 gain_of(const struct handover *h, const struct health_table *t, const struct health_row *row)
 {
-    if (row->progress.id == t->self || is_shunned(t, row)) {
+    if (row->progress.id == t->self) {
         return 0;
     }
-    uint32_t gained = is_isolated(t) ? assumed_gain(h, t, row) : reported_gain(t, row);
+    uint32_t gained =
+        is_lost(t, row) && is_isolated(t) ? assumed_gain(h, t, row) : reported_gain(t, row);
     return (uint32_t)cb_excess(gained, row->proxies_lost);
 }
 
@@ -181,6 +208,12 @@ static bool is_better(const struct handover *h,
                       const struct health_row *a,
                       const struct health_row *b)
 {
+    /* The last successor may be isolated too, so the members take turns, in the order of ids. */
+    if (h->reason == HANDOVER_PROXIES && h->isolated_transfers > 0) {
+        bool is_a_next = a->progress.id > h->last_successor;
+        bool is_b_next = b->progress.id > h->last_successor;
+        return is_a_next != is_b_next ? is_a_next : a->progress.id < b->progress.id;
+    }
     if (rank_of(h, t, a) != rank_of(h, t, b)) {
         return rank_of(h, t, a) > rank_of(h, t, b);
     }
@@ -251,7 +284,7 @@ log_transfer(const struct handover *h, const struct health_table *t, const struc
                    : "no follower reaches this node's gRPC port");
     } else if (h->reason == HANDOVER_PROXIES) {
         cb_log(CB_LOG_WARN, "leadership.unreachable", "successor=%s why=\"%s\"", to->progress.name,
-               is_isolated(t) ? "this node reaches no follower's gRPC port"
+               is_isolated(t) ? "this node reaches too few followers' gRPC ports"
                               : "proxies can use that member, but not this node");
     }
 }
@@ -274,6 +307,7 @@ void handover_continue(struct handover *h, const struct health_table *t, struct 
     if (h->voted_ns == 0 && to != NULL && to->progress.match_index >= t->last_index &&
         replica_transfer(replica, to->progress.id)) {
         log_transfer(h, t, to);
+        h->last_successor = to->progress.id;
         h->gain.acted_ns = h->reason == HANDOVER_PROXIES ? t->now_ns : 0;
         h->voted_ns = t->now_ns + disk_wait_ms(to) * CB_NS_PER_MS;
     }

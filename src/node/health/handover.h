@@ -44,7 +44,8 @@ struct handover {
         uint64_t acted_ns; /* when TimeoutNow was sent for them; 0: not in this term */
     } gain;
     uint64_t shunned_until_ns;
-    uint32_t isolated_transfers; /* for proxies, since this member lost all others */
+    uint32_t isolated_transfers; /* for proxies, since this member last reached a majority */
+    uint64_t last_successor;
     struct handover_disk disk;
 };
 

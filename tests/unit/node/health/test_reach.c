@@ -12,9 +12,11 @@
 static struct health_table t;
 static struct handover h;
 static struct reach_list list;
-static struct health_report reports[4]; /* by id */
+static struct health_report reports[6]; /* by id */
 static bool has_exchange, by_transfer;
 static uint64_t silent_ms_of_3;
+static uint64_t neighbor; /* keeps its exchange */
+static unsigned members;
 static uint64_t successor;
 
 bool replica_transfer(struct replica *r, uint64_t id)
@@ -24,18 +26,21 @@ bool replica_transfer(struct replica *r, uint64_t id)
     return true;
 }
 
-/* Runs member 1 of three. Returns its successor as soon as it has one, or else 0. */
+/* Runs member 1. Returns its successor as soon as it has one, or else 0. */
 static uint64_t run_as(enum replica_role role, unsigned seconds)
 {
-    const struct replica_status s = {
-        .view = {.role = role, .term = 1},
-        .peers = {{.id = 1}, {.id = 2}, {.id = 3, .silent_ms = silent_ms_of_3}},
-        .leads_by_transfer = by_transfer,
-        .peer_count = 3};
+    const struct replica_status s = {.view = {.role = role, .term = 1},
+                                     .peers = {{.id = 1},
+                                               {.id = 2},
+                                               {.id = 3, .silent_ms = silent_ms_of_3},
+                                               {.id = 4},
+                                               {.id = 5}},
+                                     .leads_by_transfer = by_transfer,
+                                     .peer_count = members};
     for (successor = 0; seconds > 0 && successor == 0; seconds--) {
         health_update(&t, &s, t.now_ns + CB_NS_PER_S);
-        for (uint64_t id = 1; id <= 3; id++) {
-            if (id == 1 || has_exchange) {
+        for (uint64_t id = 1; id <= members; id++) {
+            if (id == 1 || id == neighbor || has_exchange) {
                 health_record_report(&t, id, &reports[id], 0);
             } else {
                 health_record_failure(&t, id, HEALTH_REPLY_NONE, "");
@@ -64,7 +69,8 @@ static int set_up(void **state)
     h = (struct handover){0};
     memset(reports, 0, sizeof reports);
     has_exchange = by_transfer = true;
-    silent_ms_of_3 = 0;
+    silent_ms_of_3 = neighbor = 0;
+    members = 3;
     return (int)lead(1);
 }
 
@@ -239,7 +245,7 @@ static void a_member_that_was_isolated_long_before_a_transfer_hands_over(void **
     assert_int_equal(lead(6), 2);
 }
 
-static void the_wait_grows_each_time_leadership_returns_until_the_isolation_ends(void **state)
+static void each_return_in_one_isolation_brings_a_longer_wait_and_another_successor(void **state)
 {
     (void)state;
     for (unsigned isolation = 0; isolation < 2; isolation++) {
@@ -250,7 +256,7 @@ static void the_wait_grows_each_time_leadership_returns_until_the_isolation_ends
         for (unsigned minutes = 1; minutes <= 3; minutes++) {
             run_as(REPLICA_FOLLOWER, 12);
             assert_int_equal(lead(60 * minutes), 0);
-            assert_int_equal(lead(6), 2);
+            assert_int_equal(lead(6), 2 + minutes % 2);
         }
     }
 }
@@ -274,6 +280,43 @@ static void a_winner_that_had_lost_only_the_other_survivor_stays(void **state)
     assert_int_equal(lead(700), 0);
 }
 
+static void an_isolated_winner_of_two_stays_only_for_a_remote_proxy(void **state)
+{
+    (void)state;
+    members = 2;
+    has_exchange = by_transfer = false;
+    run_as(REPLICA_FOLLOWER, 60);
+    report(1, 0, "1", false);
+    assert_int_equal(lead(8), 0);
+    assert_int_equal(lead(8), 2);
+}
+
+static void two_of_five_behind_one_firewall_yield_to_a_running_majority(void **state)
+{
+    (void)state;
+    members = 5;
+    lead(1);
+    has_exchange = false;
+    neighbor = 2;
+    silent_ms_of_3 = 60000;
+    for (unsigned i = 0; i < 10; i++) {
+        report(2, 0, "12", false);
+        assert_int_equal(lead(2), 0);
+    }
+    silent_ms_of_3 = 0;
+    assert_int_equal(lead(6), 3);
+}
+
+static void an_isolated_leader_returns_to_a_former_one_if_no_other_runs(void **state)
+{
+    (void)state;
+    take_over_from_2();
+    lead(60);
+    has_exchange = false;
+    silent_ms_of_3 = 60000;
+    assert_int_equal(lead(8), 2);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
@@ -294,9 +337,12 @@ int main(void)
         TEST(a_leader_that_loses_them_as_it_takes_over_hands_over),
         TEST(the_isolated_successor_of_an_isolated_leader_waits_a_minute),
         TEST(a_member_that_was_isolated_long_before_a_transfer_hands_over),
-        TEST(the_wait_grows_each_time_leadership_returns_until_the_isolation_ends),
+        TEST(each_return_in_one_isolation_brings_a_longer_wait_and_another_successor),
         TEST(an_isolated_member_that_wins_an_election_hands_over),
         TEST(a_winner_that_had_lost_only_the_other_survivor_stays),
+        TEST(an_isolated_winner_of_two_stays_only_for_a_remote_proxy),
+        TEST(two_of_five_behind_one_firewall_yield_to_a_running_majority),
+        TEST(an_isolated_leader_returns_to_a_former_one_if_no_other_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
