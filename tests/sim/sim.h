@@ -104,6 +104,7 @@ struct sim_node {
     uint64_t db_file;          /* size of the database's file */
     uint64_t db_second;        /* size of an incoming state, or of a compaction's copy */
     bool db_is_hung;
+    uint64_t db_slow_until_ns;    /* the end of a commit that the slow-disk fault prolongs */
     uint64_t sync_ns;             /* of a disk that stays slow; otherwise 0 */
     struct core_state_ask backup; /* the next request; its address stands for the call */
     struct sim_put put;

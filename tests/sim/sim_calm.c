@@ -60,6 +60,13 @@ static bool is_disk_slow(const struct sim_node *n)
            f->files.broken != 0 || f->faults.max_ns > 2 * n->sim->options.disk_ns;
 }
 
+/* Such a node acknowledges no entry, so it is no part of a healthy quorum. Slow commits are too
+ * frequent for is_well, where each would end the calm even if the quorum did not need the node. */
+static bool waits_for_slow_commit(const struct sim_node *n)
+{
+    return sim_now(n->sim) < n->db_slow_until_ns && replica_has_deferred(n->replica);
+}
+
 static bool is_well(const struct sim_node *n)
 {
     return n->is_started && n->fake->process.paused_until_ns <= sim_now(n->sim) &&
@@ -112,14 +119,15 @@ static uint32_t core_of(struct sim *s, const struct sim_proxy *p)
 {
     uint64_t members[ENGINE_NODES_MAX];
     uint32_t n_members = sim_members_now(s, members);
-    uint32_t nodes = 0;
+    uint32_t nodes = 0, waiting = 0;
     for (uint32_t i = 0; i < n_members; i++) {
         unsigned id = (unsigned)members[i];
         bool is_there = is_well(&s->nodes[id]) && !is_cut(s, id, sim_place_of_proxy(p));
         nodes |= is_there ? 1u << id : 0;
+        waiting |= is_there && waits_for_slow_commit(&s->nodes[id]) ? 1u << id : 0;
     }
     nodes = without_cuts(s, nodes);
-    uint32_t n = (uint32_t)__builtin_popcount(nodes);
+    uint32_t n = (uint32_t)__builtin_popcount(nodes & ~waiting);
     bool is_enough = s->options.nodes > s->options.first ? n == n_members : n > n_members / 2;
     return is_enough ? nodes : 0;
 }
