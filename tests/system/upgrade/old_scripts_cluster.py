@@ -4,6 +4,7 @@ import contextlib
 import json
 
 from cbtest import jobs, ports
+from cbtest.beanstalk import Refused
 from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.testing import until
 
@@ -99,16 +100,24 @@ def add_files(c, old, words):
         tool("export", "binlog", c.via_nodes)
 
 
-def empty(client):
+def for_each_tube(client, command):
+    """Returns {tube: result}. An empty tube can vanish meanwhile, because the tool's connection closes."""
+    results = {}
     for tube in client.list_tubes():
-        client.pause_tube(tube, 0)
+        with contextlib.suppress(Refused):
+            results[tube] = command(tube)
+    return results
+
+
+def empty(client):
+    for_each_tube(client, lambda tube: client.pause_tube(tube, 0))
     for job in jobs.read_jobs(client, IDS):
         client.delete(job)
 
 
 def state(client):
     """Returns a set of facts about the jobs and the tubes."""
-    tubes = {name: client.stats_tube(name) for name in client.list_tubes()}
+    tubes = for_each_tube(client, client.stats_tube)
     return {*(f"job {job}: {[fields[key] for key in jobs.SETTINGS]}"
               for job, fields in jobs.read_jobs(client, IDS).items()),
             *(f"tube {name} is paused" for name, stats in tubes.items() if stats["pause"]),
