@@ -24,7 +24,9 @@ struct stretch {
 struct proxy_calm {
     struct stretch *list; /* the last one may still go on */
     size_t n, cap;
-    uint64_t seen; /* what the last one is like; 0: there is none now */
+    uint64_t seen;     /* what the last one is like; 0: there is none now */
+    uint64_t *slow_ns; /* the looks at which the quorum waited for a slow commit */
+    size_t n_slow, cap_slow;
 };
 
 struct sim_calm {
@@ -58,13 +60,6 @@ static bool is_disk_slow(const struct sim_node *n)
     bool was_full = n->disk_full_ns != 0 && sim_now(n->sim) < n->disk_full_ns + FULL_LOOK_NS;
     return n->disk_is_full || was_full || n->db_is_hung || f->files.is_stalled ||
            f->files.broken != 0 || f->faults.max_ns > 2 * n->sim->options.disk_ns;
-}
-
-/* Such a node acknowledges no entry, so it is no part of a healthy quorum. Slow commits are too
- * frequent for is_well, where each would end the calm even if the quorum did not need the node. */
-static bool waits_for_slow_commit(const struct sim_node *n)
-{
-    return sim_now(n->sim) < n->db_slow_until_ns && replica_has_deferred(n->replica);
 }
 
 static bool is_well(const struct sim_node *n)
@@ -119,17 +114,30 @@ static uint32_t core_of(struct sim *s, const struct sim_proxy *p)
 {
     uint64_t members[ENGINE_NODES_MAX];
     uint32_t n_members = sim_members_now(s, members);
-    uint32_t nodes = 0, waiting = 0;
+    uint32_t nodes = 0;
     for (uint32_t i = 0; i < n_members; i++) {
         unsigned id = (unsigned)members[i];
         bool is_there = is_well(&s->nodes[id]) && !is_cut(s, id, sim_place_of_proxy(p));
         nodes |= is_there ? 1u << id : 0;
-        waiting |= is_there && waits_for_slow_commit(&s->nodes[id]) ? 1u << id : 0;
     }
     nodes = without_cuts(s, nodes);
-    uint32_t n = (uint32_t)__builtin_popcount(nodes & ~waiting);
+    uint32_t n = (uint32_t)__builtin_popcount(nodes);
     bool is_enough = s->options.nodes > s->options.first ? n == n_members : n > n_members / 2;
     return is_enough ? nodes : 0;
+}
+
+/* A node whose backlog waits for an injected slow commit acknowledges no entry. Such commits are
+ * too frequent for is_well, where each would end the calm even if the quorum did not need it. */
+static bool quorum_waits_for_commit(struct sim *s, const struct sim_proxy *p)
+{
+    uint64_t members[ENGINE_NODES_MAX];
+    uint32_t nodes = core_of(s, p), prompt = 0;
+    for (unsigned id = 1; id <= s->options.nodes; id++) {
+        const struct sim_node *n = &s->nodes[id];
+        prompt += (nodes >> id & 1) != 0 &&
+                  (sim_now(s) >= n->db_slow_until_ns || !replica_has_deferred(n->replica));
+    }
+    return nodes != 0 && prompt <= sim_members_now(s, members) / 2;
 }
 
 /* Rises with whatever may cost a leader or a connection, however short it is. */
@@ -173,6 +181,13 @@ static void look_at(struct sim *s, const struct sim_proxy *p, struct proxy_calm 
         s->counters.calm_ms += (now - c->list[c->n - 1].until_ns) / CB_NS_PER_MS;
         c->list[c->n - 1].until_ns = now;
     }
+    if (seen != 0 && s->lasting == NULL && quorum_waits_for_commit(s, p)) {
+        if (c->n_slow == c->cap_slow) {
+            c->cap_slow = cb_max(64, 2 * c->cap_slow);
+            c->slow_ns = cb_realloc(c->slow_ns, c->cap_slow * sizeof c->slow_ns[0]);
+        }
+        c->slow_ns[c->n_slow++] = now;
+    }
     c->seen = seen;
 }
 
@@ -193,13 +208,26 @@ void sim_calm_start(struct sim *s)
 
 /* ---- what of it concerns a client ---- */
 
-static uint64_t longest(const struct proxy_calm *c, uint64_t from_ns, uint64_t until_ns)
+/* Returns the length of a wait. If only slow commits make it too long, it leaves out their time. */
+static uint64_t
+unexcused_ns(struct sim *s, const struct proxy_calm *c, uint64_t from_ns, uint64_t until_ns)
 {
+    uint64_t whole_ns = cb_excess(until_ns, from_ns), rest_ns = whole_ns;
+    for (size_t i = c->n_slow; i > 0 && c->slow_ns[i - 1] > from_ns; i--) {
+        rest_ns = cb_excess(rest_ns, c->slow_ns[i - 1] <= until_ns ? LOOK_NS : 0);
+    }
+    bool is_cause = whole_ns > SIM_CALM_STALL_MAX_NS && rest_ns <= SIM_CALM_STALL_MAX_NS;
+    return is_cause && sim_excuse(s, SIM_EXCUSE_slow_commits) ? rest_ns : whole_ns;
+}
+
+static uint64_t longest(struct sim *s, uint32_t proxy, uint64_t from_ns, uint64_t until_ns)
+{
+    const struct proxy_calm *c = &s->calm->proxies[proxy];
     uint64_t most = 0;
     for (size_t i = c->n; i > 0 && c->list[i - 1].until_ns > from_ns; i--) {
         uint64_t from = c->list[i - 1].from_ns > from_ns ? c->list[i - 1].from_ns : from_ns;
         uint64_t until = c->list[i - 1].until_ns < until_ns ? c->list[i - 1].until_ns : until_ns;
-        most = cb_max(most, cb_excess(until, from + c->list[i - 1].delay_ns));
+        most = cb_max(most, unexcused_ns(s, c, from + c->list[i - 1].delay_ns, until));
     }
     return most;
 }
@@ -228,7 +256,7 @@ void sim_calm_excuse(struct sim *s, uint32_t conn)
 
 uint64_t sim_calm_longest_ns(const struct sim_proxy *p, uint64_t from_ns)
 {
-    return longest(&p->sim->calm->proxies[p->number], from_ns, sim_now(p->sim));
+    return longest(p->sim, p->number, from_ns, sim_now(p->sim));
 }
 
 static void check_gives_up(const struct sim_proxy *p, const char *why, uint64_t within)
@@ -255,11 +283,11 @@ void sim_calm_drops_puts(const struct sim_proxy *p)
 
 static uint64_t without_cause_ns(void *data, uint32_t conn, uint64_t from_ns, uint64_t until_ns)
 {
-    const struct sim *s = data;
+    struct sim *s = data;
     if (conn > s->next_conn) {
         return 0; /* it only stands for a withheld job (sim_answers.c) */
     }
-    return longest(&s->calm->proxies[s->calm->conns[conn].proxy], from_ns, until_ns);
+    return longest(s, s->calm->conns[conn].proxy, from_ns, until_ns);
 }
 
 static bool may_close(void *data, uint32_t conn)
