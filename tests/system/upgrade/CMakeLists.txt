@@ -7,4 +7,4 @@ cb_system_test(from_0_4 long SCRIPT with_policies.py RELEASES 2a020ae0 ARGS --re
 cb_system_test(from_0_5 long SCRIPT with_policies.py RELEASES 42e8bb6f ARGS --release 42e8bb6f)
 cb_system_test(from_0_6 e2e SCRIPT with_policies.py RELEASES b500893e ARGS --release b500893e)
 cb_system_test(during_kick long TIMEOUT 1200 RELEASES ${last_release})
-cb_system_test(old_scripts long TIMEOUT 3600 RELEASES ${last_release})
+cb_system_test(old_scripts long TIMEOUT 7200 RELEASES ${last_release})

@@ -28,6 +28,7 @@ from cbtest.testing import check, equal, say, until
 # (a pattern for the case, a pattern for its difference, words of its row on the upgrade page)
 CORRECTIONS = [
     ("GET failures", r"lacks GET failures\S*condition=retrying", "`failures` honors `condition=retrying`"),
+    (r"^policy apply policies\.txt$", "exit status is 0, not 1", "`policy apply` with a lower `keep`"),
 ]
 
 # These need systemd or more hosts, or never exit, so they are only parsed. The tests in ../docs run them.
@@ -157,12 +158,15 @@ def with_options(words, *more):
 def run_worker(c, client, words):
     """Stops `work` when its tube has no job left to run, and returns its exit status."""
     def has_ended():
-        return process.poll() is not None or client.stats_tube(words[1])["current-jobs-ready"] == 0
+        # A worker that stops releases the jobs that it has not started.
+        stats = client.stats_tube(words[1])
+        return process.poll() is not None or stats["current-jobs-ready"] + stats["current-jobs-reserved"] == held
 
     client.use(words[1])
+    held = client.stats_tube(words[1])["current-jobs-reserved"]
     client.put(b"work")
     with c.tool.running(*words) as process:
-        until("the worker has taken all jobs", 10 * PATIENCE_S, has_ended)
+        until("the worker has run all jobs", 10 * PATIENCE_S, has_ended)
         process.terminate()
         process.communicate(timeout=PATIENCE_S)
         return process.returncode
