@@ -655,8 +655,8 @@ void sim_calm_not_before(struct sim *s, uint64_t ns);
 void sim_calm_excuse(struct sim *s, uint32_t conn);
 /* The proxy closes its clients, since it heard of no leader for too long. */
 void sim_calm_gives_up(const struct sim_proxy *p, const char *why);
-/* Returns the longest time since `from_ns` in which nothing was in the proxy's way. */
-uint64_t sim_calm_longest_ns(const struct sim_proxy *p, uint64_t from_ns);
+/* Returns true if, since `from_ns`, nothing was in the proxy's way for over `limit_ns` on end. */
+bool sim_calm_exceeds(const struct sim_proxy *p, uint64_t from_ns, uint64_t limit_ns);
 void sim_calm_drops_puts(const struct sim_proxy *p);
 void sim_calm_causes(struct sim *s, struct hist_causes *out);
 

@@ -128,16 +128,16 @@ static uint32_t core_of(struct sim *s, const struct sim_proxy *p)
 
 /* A node whose backlog waits for an injected slow commit acknowledges no entry. Such commits are
  * too frequent for is_well, where each would end the calm even if the quorum did not need it. */
-static bool quorum_waits_for_commit(struct sim *s, const struct sim_proxy *p)
+static bool quorum_waits_for_commit(struct sim *s, uint32_t nodes)
 {
     uint64_t members[ENGINE_NODES_MAX];
-    uint32_t nodes = core_of(s, p), prompt = 0;
+    uint32_t prompt = 0;
     for (unsigned id = 1; id <= s->options.nodes; id++) {
         const struct sim_node *n = &s->nodes[id];
         prompt += (nodes >> id & 1) != 0 &&
                   (sim_now(s) >= n->db_slow_until_ns || !replica_has_deferred(n->replica));
     }
-    return nodes != 0 && prompt <= sim_members_now(s, members) / 2;
+    return prompt <= sim_members_now(s, members) / 2;
 }
 
 /* Rises with whatever may cost a leader or a connection, however short it is. */
@@ -151,7 +151,7 @@ static uint64_t disturbances(const struct sim *s)
 }
 
 /* What the calm is like; 0: there is none. */
-static uint64_t calm_of(struct sim *s, const struct sim_proxy *p)
+static uint64_t calm_of(struct sim *s, const struct sim_proxy *p, bool *is_slow)
 {
     const struct fake_net_faults *net = fake_world_net(s->world);
     if (s->lasting != NULL) {
@@ -162,6 +162,7 @@ static uint64_t calm_of(struct sim *s, const struct sim_proxy *p)
         return 0;
     }
     uint32_t nodes = core_of(s, p);
+    *is_slow = quorum_waits_for_commit(s, nodes);
     uint64_t like[2] = {nodes, disturbances(s)};
     return nodes == 0 ? 0 : cb_hash(like, sizeof like) | 1;
 }
@@ -169,7 +170,8 @@ static uint64_t calm_of(struct sim *s, const struct sim_proxy *p)
 static void look_at(struct sim *s, const struct sim_proxy *p, struct proxy_calm *c)
 {
     uint64_t now = sim_now(s);
-    uint64_t seen = calm_of(s, p);
+    bool is_slow = false;
+    uint64_t seen = calm_of(s, p, &is_slow);
     if (seen != 0 && seen != c->seen) {
         if (c->n == c->cap) {
             c->cap = c->cap == 0 ? 64 : 2 * c->cap;
@@ -181,7 +183,7 @@ static void look_at(struct sim *s, const struct sim_proxy *p, struct proxy_calm 
         s->counters.calm_ms += (now - c->list[c->n - 1].until_ns) / CB_NS_PER_MS;
         c->list[c->n - 1].until_ns = now;
     }
-    if (seen != 0 && s->lasting == NULL && quorum_waits_for_commit(s, p)) {
+    if (seen != 0 && is_slow) {
         if (c->n_slow == c->cap_slow) {
             c->cap_slow = cb_max(64, 2 * c->cap_slow);
             c->slow_ns = cb_realloc(c->slow_ns, c->cap_slow * sizeof c->slow_ns[0]);
@@ -209,25 +211,29 @@ void sim_calm_start(struct sim *s)
 /* ---- what of it concerns a client ---- */
 
 /* Returns the length of a wait. If only slow commits make it too long, it leaves out their time. */
-static uint64_t
-unexcused_ns(struct sim *s, const struct proxy_calm *c, uint64_t from_ns, uint64_t until_ns)
+static uint64_t unexcused_ns(struct sim *s,
+                             const struct proxy_calm *c,
+                             uint64_t from_ns,
+                             uint64_t until_ns,
+                             uint64_t limit_ns)
 {
     uint64_t whole_ns = cb_excess(until_ns, from_ns), rest_ns = whole_ns;
     for (size_t i = c->n_slow; i > 0 && c->slow_ns[i - 1] > from_ns; i--) {
         rest_ns = cb_excess(rest_ns, c->slow_ns[i - 1] <= until_ns ? LOOK_NS : 0);
     }
-    bool is_cause = whole_ns > SIM_CALM_STALL_MAX_NS && rest_ns <= SIM_CALM_STALL_MAX_NS;
+    bool is_cause = whole_ns > limit_ns && rest_ns <= limit_ns;
     return is_cause && sim_excuse(s, SIM_EXCUSE_slow_commits) ? rest_ns : whole_ns;
 }
 
-static uint64_t longest(struct sim *s, uint32_t proxy, uint64_t from_ns, uint64_t until_ns)
+static uint64_t
+longest(struct sim *s, uint32_t proxy, uint64_t from_ns, uint64_t until_ns, uint64_t limit_ns)
 {
     const struct proxy_calm *c = &s->calm->proxies[proxy];
     uint64_t most = 0;
     for (size_t i = c->n; i > 0 && c->list[i - 1].until_ns > from_ns; i--) {
         uint64_t from = c->list[i - 1].from_ns > from_ns ? c->list[i - 1].from_ns : from_ns;
         uint64_t until = c->list[i - 1].until_ns < until_ns ? c->list[i - 1].until_ns : until_ns;
-        most = cb_max(most, unexcused_ns(s, c, from + c->list[i - 1].delay_ns, until));
+        most = cb_max(most, unexcused_ns(s, c, from + c->list[i - 1].delay_ns, until, limit_ns));
     }
     return most;
 }
@@ -254,15 +260,16 @@ void sim_calm_excuse(struct sim *s, uint32_t conn)
     s->calm->conns[conn].is_excused = true;
 }
 
-uint64_t sim_calm_longest_ns(const struct sim_proxy *p, uint64_t from_ns)
+bool sim_calm_exceeds(const struct sim_proxy *p, uint64_t from_ns, uint64_t limit_ns)
 {
-    return longest(p->sim, p->number, from_ns, sim_now(p->sim));
+    return longest(p->sim, p->number, from_ns, sim_now(p->sim), limit_ns) > limit_ns;
 }
 
 static void check_gives_up(const struct sim_proxy *p, const char *why, uint64_t within)
 {
     struct sim *s = p->sim;
-    uint64_t calm = sim_calm_longest_ns(p, cb_excess(sim_now(s), within));
+    uint64_t now = sim_now(s);
+    uint64_t calm = longest(s, p->number, cb_excess(now, within), now, SIM_CALM_STALL_MAX_NS);
     if (calm > SIM_CALM_STALL_MAX_NS) {
         sim_fail(s, "P14",
                  "%s closes its clients (%s), though nothing was in its way for %" PRIu64 " ms",
@@ -287,7 +294,7 @@ static uint64_t without_cause_ns(void *data, uint32_t conn, uint64_t from_ns, ui
     if (conn > s->next_conn) {
         return 0; /* it only stands for a withheld job (sim_answers.c) */
     }
-    return longest(s, s->calm->conns[conn].proxy, from_ns, until_ns);
+    return longest(s, s->calm->conns[conn].proxy, from_ns, until_ns, SIM_CALM_STALL_MAX_NS);
 }
 
 static bool may_close(void *data, uint32_t conn)
