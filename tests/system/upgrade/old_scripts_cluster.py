@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import time
 
 from cbtest import jobs, ports
 from cbtest.beanstalk import Refused
@@ -83,6 +84,8 @@ def add_files(c, old, words):
     tool.bin = old
     (c.dir / "root").mkdir()
     (c.dir / "policies.txt").write_text(POLICIES.replace("keep=24h", "keep=1s"))
+    if "policies.txt" in words:
+        time.sleep(2)  # so that the lower `keep` removes records
     if "schedules.txt" in words:
         (c.dir / "schedules.txt").write_text(tool.text("schedule", "export", c.via_nodes).replace("run", "rerun"))
     if "new" not in words and any(word.startswith("prod") for word in words):
