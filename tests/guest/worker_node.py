@@ -70,9 +70,10 @@ def _join(vm, api):
         systemctl set-property system.slice CPUWeight=30 # or the kubelet takes most of the processor from the pods
         modprobe br_netfilter; sysctl -q net.ipv4.ip_forward=1
         systemd-run --unit kubelet --setenv GOGC=400 /srv/kubelet {KUBECONFIG} --config /etc/kubernetes/kubelet.json \\
-            --node-ip {guest.ADDRESS} --housekeeping-interval 1m
-        systemd-run --unit kube-proxy /srv/kube-proxy {KUBECONFIG}""")
+            --node-ip {guest.ADDRESS} --housekeeping-interval 1m""")
     until("the node is ready", PATIENCE_S, lambda: api.run("kubectl wait --for condition=Ready node/guest")[0] == 0, 2)
+    # kube-proxy waits only 30 s for its node, and exits if nf_conntrack is not loaded.
+    vm.must(f"modprobe nf_conntrack; systemd-run --unit kube-proxy /srv/kube-proxy {KUBECONFIG}")
     # The controller that does this would also evict the pods of a node that is merely slow.
     api.must("kubectl taint node guest node.kubernetes.io/not-ready-")
     say(api.must("kubectl get nodes -o wide"))
@@ -95,4 +96,5 @@ def cluster(net):
             yield api
         except Exception:
             print(api.run("kubectl get pods -o wide; kubectl get events --sort-by .lastTimestamp | tail -n 40")[1])
+            print(vm.run("systemctl status --lines 10 kubelet kube-proxy")[1])
             raise
