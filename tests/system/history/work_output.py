@@ -97,11 +97,14 @@ def a_file_is_synced_before_the_delete(options):
 
 
 def a_background_writer_keeps_no_job(options):
-    script = "echo result; timeout 60 yes & echo $! >>started"
+    # prlimit stops the writer if the test fails. Unlike timeout, it has no child that an early signal could miss.
+    script = "echo result; prlimit --cpu=60 yes & echo $! >>started"
     with cluster(options, "writer") as (c, client), working(c, script, prefix=redirected(">/dev/null")):
         client.put(b"x")
         until("a deleted job", 30, lambda: deleted(client) == 1)
-        os.kill(*starts(c, 1), signal.SIGTERM)
+        [writer] = starts(c, 1)
+        os.kill(writer, signal.SIGKILL)
+        wait_until_gone([writer])
 
 
 def a_log_fails_no_job(options):
