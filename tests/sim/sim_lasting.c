@@ -305,6 +305,17 @@ static bool has_shunned_member(struct sim *s)
     return false;
 }
 
+/* A member of 0.1.0 has no status exchange, so it cannot pass on the proxies' reports. */
+static bool has_reporting_follower(struct sim *s)
+{
+    for (const struct sim_node *n = s->nodes + 1; n <= s->nodes + s->options.nodes; n++) {
+        if (n != sim_leader(s) && n->level_max > JSM_LEVEL_FIRST) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- the interface ---- */
 
 void sim_lasting_begin(struct sim *s)
@@ -318,7 +329,7 @@ void sim_lasting_begin(struct sim *s)
     if (s->options.has_freeze) {
         s->counters.lasting_freezes++;
         on_freeze(s);
-    } else if (sim_one_in(s, 3) && !has_shunned_member(s)) {
+    } else if (sim_one_in(s, 3) && !has_shunned_member(s) && has_reporting_follower(s)) {
         block_proxies(s);
         return;
     } else {
