@@ -204,15 +204,18 @@ static const struct seen_put *take_doubt(struct seen_tube *t, const struct seen_
     return NULL;
 }
 
-/* A put that was kept aside meets dedup-window later, and can then match a job with another id. */
+/* A put that was kept aside meets dedup-window later, and can then match a job with another id.
+ * That job is older only if `unique` chose the put's id, for a job with another body. */
 static bool
 may_be_duplicate(const struct sim *s, const struct seen_tube *t, const struct seen_put *p)
 {
     struct seen_put kept = *p;
     bool may_be_kept = seen_policy(t, CB_POLICY_RESEND_WINDOW) > 0 && shares_id(t, p);
+    bool has_other_body =
+        t->policy.values[CB_POLICY_UNIQUE].text.len > 0 && first_seen_ns(t, p) == SEEN_NEVER;
     for (const struct seen_job *j = t->jobs; may_be_kept && j != NULL; j = j->next) {
         kept.id = j->id;
-        if (j->id > p->id && seen_is_equal(j->body, p->body) &&
+        if ((j->id > p->id || has_other_body) && seen_is_equal(j->body, p->body) &&
             may_be_remembered(s, t, &kept, CB_POLICY_DEDUP_WINDOW)) {
             return true;
         }
