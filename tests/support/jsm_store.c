@@ -134,6 +134,7 @@ struct jsm *jsm_store_load_keeping(const struct jsm_store *s, uint64_t bytes)
         jsm_destroy(m);
         return NULL;
     }
+    CB_ASSERT(jsm_news_count(m) == 0 && jsm_dirty_bytes(m) == 0); /* nothing would flush them */
     return m;
 }
 

@@ -159,8 +159,12 @@ static uint64_t due_ns(const struct core *c)
 void core_flush_turn(struct core *c)
 {
     struct core_flushes *s = &c->flushes;
-    if (s->is_committing || s->is_suspended ||
-        (s->applied.index == s->durable.index && !s->is_redated)) {
+    if (s->is_committing || s->is_suspended) {
+        return;
+    }
+    if (s->applied.index == s->durable.index && !s->is_redated) {
+        /* Only a commit ends that state, and only an applied entry causes a commit. */
+        CB_ASSERT(!core_flush_is_behind(c, 0));
         return;
     }
     uint64_t due = due_ns(c);

@@ -108,6 +108,7 @@ void jsm_changes_clear(struct jsm *m)
     }
     m->n_dirty = 0;
     m->dirty_bytes = 0;
+    m->n_news = 0;
     m->state_digest = m->digest_work;
 }
 

@@ -101,7 +101,6 @@ void jsm_drain(struct jsm *m, const struct jsm_record_sink *sink)
         flush_one(&d, m->dirty[i]);
     }
     m->digest_work = d.digest;
-    m->n_news = 0;
     jsm_changes_clear(m);
     cb_buf_fini(&d.value);
 }
