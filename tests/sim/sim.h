@@ -50,6 +50,7 @@ struct sim;
 struct sim_apps;
 struct sim_call;
 struct sim_calm;
+struct sim_catch_up;
 struct sim_delivery;
 struct sim_lasting;
 struct sim_node;
@@ -105,6 +106,7 @@ struct sim_node {
     uint64_t db_second;        /* size of an incoming state, or of a compaction's copy */
     bool db_is_hung;
     uint64_t db_slow_until_ns;    /* the end of a commit that the slow-disk fault prolongs */
+    uint64_t commit_ns;           /* is added to each commit of its database */
     uint64_t sync_ns;             /* of a disk that stays slow; otherwise 0 */
     struct core_state_ask backup; /* the next request; its address stands for the call */
     struct sim_put put;
@@ -213,7 +215,8 @@ struct sim {
     struct sim_check *check;
     struct sim_answers *answers;
     struct sim_calm *calm;
-    struct sim_lasting *lasting; /* NULL unless a degradation stays right now */
+    struct sim_lasting *lasting;   /* NULL unless a degradation stays right now */
+    struct sim_catch_up *catch_up; /* NULL unless that phase runs */
     struct sim_apps *apps;
     struct sim_resets *resets; /* NULL without options.has_resets */
     struct cb_map job_changes; /* by job: an operator's change that may still reach the log */
@@ -668,10 +671,20 @@ void sim_check_node(struct sim_node *n);
 bool sim_has_converged(struct sim *s);
 void sim_check_end(struct sim *s);
 
+/* ---- sim_catch_up.c ---- */
+
+/* Requires a cluster without faults, whose members have converged. Sets sim.catch_up until it has
+ * repaired everything. */
+void sim_catch_up_begin(struct sim *s);
+
 /* ---- sim_flood.c ---- */
 
-/* Returns core_config.changes_max. */
-uint32_t sim_flood_changes_max(const struct sim *s);
+/* Returns the limit of a node's deferred entries. */
+uint64_t sim_flood_deferred_max(const struct sim *s);
+/* Call it before the node's replica starts. */
+void sim_flood_loaded(struct sim_node *n);
+/* The node begins a commit, which will take this long. */
+void sim_flood_committing(struct sim_node *n, uint64_t ns);
 void sim_flood_applied(struct sim_node *n,
                        const struct replica_entry *e,
                        const struct jsm *machine);

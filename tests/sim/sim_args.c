@@ -24,6 +24,7 @@ const char sim_args_usage[] =
     "  --members      every seed adds and removes members at bad moments, with no other fault\n"
     "  --resets       every seed resets disks, instead of one in eight\n"
     "  --lasting      every seed has a degradation that stays, instead of one in six\n"
+    "  --catch-up     every seed kills members while followers have a backlog\n"
     "  --early-delete every seed's proxies have that option, instead of one in three\n"
     "  --json FILE    writes what was counted\n"
     "  --digests      prints the digest of each seed\n"
@@ -63,6 +64,7 @@ static const struct {
     {"members", FLAG, AT(has_members)},
     {"early-delete", FLAG, AT(has_early_delete)},
     {"lasting", FLAG, AT(has_lasting)},
+    {"catch-up", FLAG, AT(has_catch_up)},
     {"resets", FLAG, AT(has_resets)},
     {"history", TEXT, AT(history)},
     {"here", FLAG, AT(is_here)},
@@ -147,6 +149,7 @@ bool sim_args_parse(struct sim_args *a, int argc, char **argv)
             return false;
         }
     }
+    a->has_lasting |= a->has_catch_up;
     if (a->has_seed) {
         a->first = a->seed;
         a->count = a->jobs = 1;

@@ -126,18 +126,26 @@ static uint32_t core_of(struct sim *s, const struct sim_proxy *p)
     return is_enough ? nodes : 0;
 }
 
-/* A node whose backlog waits for an injected slow commit acknowledges no entry. Such commits are
- * too frequent for is_well, where each would end the calm even if the quorum did not need it. */
+/* Returns true if an injected slow commit delays the quorum: too few nodes have a backlog within
+ * its limit, or all have a backlog, so that none could serve. Such commits are too frequent for
+ * is_well, where each would end the calm even if the quorum did not need it. */
 static bool quorum_waits_for_commit(struct sim *s, uint32_t nodes)
 {
     uint64_t members[ENGINE_NODES_MAX];
-    uint32_t prompt = 0;
+    uint32_t acknowledging = 0;
+    bool has_slow_commit = false;
+    bool can_one_serve = false;
     for (unsigned id = 1; id <= s->options.nodes; id++) {
         const struct sim_node *n = &s->nodes[id];
-        prompt += (nodes >> id & 1) != 0 &&
-                  (sim_now(s) >= n->db_slow_until_ns || !replica_has_deferred(n->replica));
+        if ((nodes >> id & 1) != 0) {
+            uint64_t backlog = replica_deferred_bytes(n->replica);
+            bool is_slow = backlog > 0 && sim_now(s) < n->db_slow_until_ns;
+            acknowledging += !is_slow || backlog <= sim_flood_deferred_max(s);
+            has_slow_commit |= is_slow;
+            can_one_serve |= backlog == 0;
+        }
     }
-    return prompt <= sim_members_now(s, members) / 2;
+    return has_slow_commit && (!can_one_serve || acknowledging <= sim_members_now(s, members) / 2);
 }
 
 /* Rises with whatever may cost a leader or a connection, however short it is. */

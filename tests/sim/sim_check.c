@@ -177,7 +177,8 @@ static _Noreturn void on_violation(void *data, const char *property, const char 
 
 static bool excuses_slow_expiry(void *data)
 {
-    return sim_flood_changes_max(data) != 0 && sim_excuse(data, SIM_EXCUSE_small_commits);
+    struct sim *s = data;
+    return s->options.changes_max != 0 && sim_excuse(s, SIM_EXCUSE_small_commits);
 }
 
 void sim_check_start(struct sim *s)

@@ -140,6 +140,11 @@
     X(p28_with_wrong_clock, "those of them with a wrong wall clock")                               \
     X(crashes_while_deferring, "crashes of a node that had deferred entries")                      \
     X(elections_while_deferring, "elections that such a node won")                                 \
+    X(backlogs_over_limit, "turns in which such a node held its acknowledgements")                 \
+    X(kills_beside_backlog, "members that were killed while a follower was catching up")           \
+    X(backlog_failovers, "those after which that follower won the election, and handed over")      \
+    X(slow_follower_failovers, "leaders that were killed after a long load on slow followers")     \
+    X(starts_with_unfinished_tubes, "starts with more unfinished tubes than a commit holds")       \
     X(entries_without_allowance, "entries that left background work, and had no allowance")        \
     X(clock_steps, "steps of a wall clock")                                                        \
     X(clocks_told, "times a node told another the cluster's clock")                                \

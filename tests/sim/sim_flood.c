@@ -3,21 +3,73 @@
 #include <inttypes.h>
 
 #include "common/base/cb_math.h"
-#include "node/entry/entry_decoder.h"
-#include "sim/sim.h"
+#include "node/core/core_internal.h"
+#include "node/jsm/queue/queue.h"
+#include "sim/sim_faults_internal.h"
 
-#define STALL_MAX_NS (500 * CB_NS_PER_MS)
+#define STALL_MAX_NS MILLIS(500)
+#define SMALL_BACKLOG_BYTES (2 * CB_KIB)
+#define LOW_LIMIT_NS MILLIS(300)
 
-/* The checks of a lasting degradation assume the daemon's limit. */
-uint32_t sim_flood_changes_max(const struct sim *s)
+uint64_t sim_flood_deferred_max(const struct sim *s)
 {
-    return s->options.has_lasting ? 0 : s->options.changes_max;
+    bool is_small = !s->options.has_catch_up && s->options.seed % 2 == 0;
+    return is_small ? SMALL_BACKLOG_BYTES : CB_RAFT_LOG_BYTES / 3;
 }
+
+/* ---- starts with more unfinished tubes than a commit holds ---- */
+
+/* Loading marks these tubes as changed. */
+static uint32_t count_unfinished(const struct jsm *m)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        n += cb_heap_node_is_in(&m->tubes[i]->unmatched) || m->tubes[i]->n_bulk_kicks > 0;
+    }
+    return n;
+}
+
+static void on_stored(void *arg)
+{
+    struct sim_node *n = arg;
+    if (sim_is_safety(n->sim)) {
+        (void)sim_fault_crash_one_shortly(n);
+    }
+}
+
+void sim_flood_committing(struct sim_node *n, uint64_t ns)
+{
+    struct sim *s = n->sim;
+    if (sim_has(s, SIM_FAULT_CRASH) && sim_is_safety(s) && s->options.nodes == s->options.first &&
+        count_unfinished(core_machine(n->core)) > 1 && sim_one_in(s, 3)) {
+        sim_at(s, sim_now(s) + ns + 1, on_stored, n);
+    }
+}
+
+static void on_limit_restored(void *arg)
+{
+    struct sim_node *n = arg;
+    n->core->config.changes_max = n->sim->options.changes_max;
+}
+
+/* The clients have few tubes, so the limit falls for a moment, as it does on a nearly full disk. */
+void sim_flood_loaded(struct sim_node *n)
+{
+    uint32_t unfinished = count_unfinished(core_machine(n->core));
+    if (unfinished > 1) {
+        n->sim->counters.starts_with_unfinished_tubes++;
+        n->core->config.changes_max = unfinished - 1;
+        fake_at(&n->fake->process, sim_now(n->sim) + LOW_LIMIT_NS, on_limit_restored,
+                sim_drop_nothing, n);
+    }
+}
+
+/* ---- the pace of entries ---- */
 
 /* Each flush changes the state digest. A leader has limited its own entries before it proposed. */
 static void check_changes(struct sim_node *n, bool is_own, const struct jsm *machine)
 {
-    if (!is_own && n->flood.changes > sim_flood_changes_max(n->sim) &&
+    if (!is_own && n->flood.changes > n->sim->options.changes_max &&
         n->flood.state_digest == jsm_state_digest(machine)) {
         sim_fail(n->sim, "pacing", "%s applies an entry although %" PRIu64 " changes are unstored",
                  n->name, n->flood.changes);
@@ -48,7 +100,7 @@ void sim_flood_applied(struct sim_node *n, const struct replica_entry *e, const 
     static struct entry_decoder decoder;
     struct entry_header header;
     struct jsm_entry entry;
-    if (sim_flood_changes_max(n->sim) != 0) {
+    if (n->sim->options.changes_max != 0) {
         CB_ASSERT(entry_decode(&decoder, e->bytes, &header, &entry) == ENTRY_OK);
         check_changes(n, e->live && header.proposer == n->id, machine);
         check_progress(n, &header, machine);

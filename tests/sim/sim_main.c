@@ -126,6 +126,9 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
     if (a->has_lasting || o.draws_lasting) {
         sim_options_use_lasting(&o);
     }
+    if (a->has_catch_up || (!a->has_lasting && seed % 10 >= 8)) {
+        sim_options_use_catch_up(&o);
+    }
     sim_upgrade_draw(&o);
     reduce(a, &o);
     if (a->is_verbose) {

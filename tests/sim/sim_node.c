@@ -94,6 +94,8 @@ static void on_turn(void *arg)
     members_turn(n->members);
     replica_turn(n->replica);
     core_before_sleep(n->core);
+    n->sim->counters.backlogs_over_limit +=
+        replica_deferred_bytes(n->replica) > sim_flood_deferred_max(n->sim);
     sim_status_check(n);
 }
 
@@ -342,7 +344,8 @@ static void make_core(struct sim_node *n)
         .session_bytes = 4 * n->sim->options.queue_bytes, /* so small that sessions must borrow */
         .body_cache = n->sim->options.body_cache,
         .steps = n->sim->options.steps,
-        .changes_max = sim_flood_changes_max(n->sim),
+        .changes_max = n->sim->options.changes_max,
+        .deferred_max = sim_flood_deferred_max(n->sim),
         .bounds = &n->sim->options.bounds,
         .memory_limit = n->sim->options.has_small_memory ? SIM_SMALL_MEMORY : 0,
         .data_dir = n->dir,
@@ -367,6 +370,7 @@ static void make_core(struct sim_node *n)
     };
     n->core = members_create_core(n->members, &config, &env);
     core_watch(n->core, watch, n);
+    sim_flood_loaded(n);
     if (n->sim->resets != NULL) {
         sim_resets_loaded(n, core_machine(n->core));
     } else {

@@ -152,6 +152,16 @@ void sim_options_use_lasting(struct sim_options *o)
         o->has_freeze = o->seed % 10 < 3;
         o->queue_bytes = o->has_freeze ? 2 * CB_KIB : o->queue_bytes;
         o->faults |= 1u << SIM_FAULT_PAUSE; /* for the history's check; it is not drawn */
+        o->changes_max = 0; /* the checks of a degradation assume the daemon's limit */
+    }
+}
+
+void sim_options_use_catch_up(struct sim_options *o)
+{
+    if (o->has_lasting) {
+        o->has_catch_up = true;
+        o->changes_max = 8;
+        o->log_bytes = CB_RAFT_LOG_BYTES; /* a full log would hold acknowledgements too */
     }
 }
 
@@ -236,7 +246,9 @@ void sim_options_print(const struct sim_options *o)
            : o->has_operator ? "; leases"
                              : "");
     printf("%s", o->has_early_delete ? "; early deletes" : "");
-    printf("%s", o->has_lasting ? "; a degradation stays" : "");
+    if (o->has_lasting) {
+        printf("; %s", o->has_catch_up ? "followers catch up" : "a degradation stays");
+    }
     if (o->old_level != 0) {
         printf("; old members have feature level %u", o->old_level);
     }

@@ -90,8 +90,9 @@ struct sim_options {
     bool keeps_much;       /* the same, and its policies have long periods */
     struct jsm_limits bounds;
     bool draws_lasting;
-    bool has_lasting; /* a degradation that stays (sim_lasting.h) */
-    bool has_freeze;  /* that is a frozen proxy, so many jobs need a loan of memory */
+    bool has_lasting;  /* a degradation that stays (sim_lasting.h) */
+    bool has_freeze;   /* that is a frozen proxy, so many jobs need a loan of memory */
+    bool has_catch_up; /* instead, members fail beside a follower with a backlog (sim_catch_up.c) */
     bool draws_resets;
     bool has_resets;     /* of disks (sim_resets.c); there are no clients then */
     bool has_apps;       /* applications (sim_app.h) run instead of the random clients */
@@ -106,6 +107,8 @@ void sim_options_use_small_limits(struct sim_options *o);
 void sim_options_use_resets(struct sim_options *o);
 /* Does nothing unless the seed has random clients with a history, and fixed members. */
 void sim_options_use_lasting(struct sim_options *o);
+/* Replaces the lasting degradation, if the seed has one. */
+void sim_options_use_catch_up(struct sim_options *o);
 void sim_options_use_members(struct sim_options *o);
 void sim_options_print(const struct sim_options *o);
 const char *sim_fault_name(enum sim_fault f);

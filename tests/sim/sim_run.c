@@ -251,7 +251,7 @@ static void must_become_quiet(struct sim *s, uint64_t within_ns, const char *wha
 
 static bool is_mended(struct sim *s)
 {
-    return s->lasting == NULL;
+    return s->lasting == NULL && s->catch_up == NULL;
 }
 
 static void run_degraded(struct sim *s)
@@ -260,7 +260,11 @@ static void run_degraded(struct sim *s)
     if (!run_until(s, sim_now(s) + CONVERGE_NS, sim_has_converged)) {
         sim_fail(s, "P17", "the members do not converge while the clients work");
     }
-    sim_lasting_begin(s);
+    if (s->options.has_catch_up) {
+        sim_catch_up_begin(s);
+    } else {
+        sim_lasting_begin(s);
+    }
     (void)run_until(s, UINT64_MAX - 1, is_mended);
 }
 

@@ -126,7 +126,8 @@ static void op_commit(struct store *base, struct store_batch *b, const struct st
 {
     struct sim_store *s = of(base);
     struct sim *sim = s->node->sim;
-    bool is_slow = sim_has(sim, SIM_FAULT_SLOW_DISK) && sim->lasting == NULL && sim_one_in(sim, 20);
+    bool is_slow = sim_has(sim, SIM_FAULT_SLOW_DISK) && sim->lasting == NULL &&
+                   sim->catch_up == NULL && sim_one_in(sim, 20);
     b->meta = *meta;
     s->queued_bytes += store_batch_bytes(b);
     cb_list_push_back(&s->queue, &b->link);
@@ -134,7 +135,9 @@ static void op_commit(struct store *base, struct store_batch *b, const struct st
     if (!s->commit_is_due) {
         s->node->db_slow_until_ns = is_slow ? sim_now(sim) + ns : 0;
     }
-    schedule_commit(s, ns + 2 * s->node->sync_ns); /* LMDB syncs its pages, then its meta page */
+    ns += s->node->commit_ns + 2 * s->node->sync_ns; /* LMDB syncs its pages, then its meta page */
+    schedule_commit(s, ns);
+    sim_flood_committing(s->node, ns);
 }
 
 static void op_durable(struct store *base, struct store_meta *out)

@@ -170,9 +170,9 @@ void core_before_sleep(struct core *c)
 {
     if (c->replica != NULL) {
         replica_set_busy(c->replica, c->flushes.background >= 2 * core_flush_background_max(c));
-        /* A follower whose store is behind slows its leader down by this (design D6). */
-        replica_hold_appends(c->replica,
-                             core_flush_is_behind(c, 0) || replica_has_deferred(c->replica));
+        /* An acknowledgement needs only the Raft log, so this limits nothing but memory. */
+        uint64_t limit = c->config.deferred_max != 0 ? c->config.deferred_max : c->memory.deferred;
+        replica_hold_appends(c->replica, replica_deferred_bytes(c->replica) > limit);
     }
 }
 

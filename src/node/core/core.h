@@ -171,6 +171,7 @@ struct core_config {
     uint64_t session_bytes;     /* in place of budget_memory.sessions, unless it is 0 */
     uint32_t steps;             /* as jsm_set_steps; 0: as in a daemon */
     uint64_t changes_max;       /* in place of budget_changes, unless it is 0 */
+    uint64_t deferred_max;      /* in place of budget_memory.deferred, unless it is 0 */
     const struct jsm_limits *bounds; /* NULL: as in a daemon; lives as long as the core */
     const char *data_dir;            /* for sentences alone; lives as long as the core */
 };

@@ -88,7 +88,8 @@ uint64_t core_memory_in_use(const struct core *c)
 {
     const struct jsm_memory state = core_state_memory(c);
     return jsm_memory_total(&state) + c->bodies.here_bytes + store_pending_bytes(c->store) +
-           (c->replica != NULL ? replica_log_bytes(c->replica) : 0);
+           (c->replica != NULL ? replica_log_bytes(c->replica) + replica_deferred_bytes(c->replica)
+                               : 0);
 }
 
 void core_budget_check(struct core *c)

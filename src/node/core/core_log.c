@@ -219,7 +219,8 @@ static bool must_wait(void *data)
 {
     const struct core *c = data;
     return c->is_stopped || core_flush_is_behind(c, proposer_bytes_in_flight(c->proposer)) ||
-           replica_has_deferred(c->replica) || c->handover.reason != HANDOVER_NONE;
+           replica_has_deferred(c->replica) || replica_awaits_successor(c->replica) ||
+           c->handover.reason != HANDOVER_NONE;
 }
 
 /* An entry gets a part of a commit's share, because a follower reports late that it is busy. */

@@ -49,11 +49,13 @@ static void sample_delay(struct core *c)
 void core_stall_check(struct core *c)
 {
     sample_delay(c);
-    bool is_blocked = core_flush_is_behind(c, 0) || replica_log_is_over_limit(c->replica);
+    bool is_blocked = core_flush_is_behind(c, 0) || replica_has_deferred(c->replica) ||
+                      replica_log_is_over_limit(c->replica);
     uint64_t commit_ms = cb_excess(commit_delay_ms(c), is_blocked ? 0 : COMMIT_GRACE_MS);
     const struct handover_disk disk = {
         .delay_ms = cb_max(log_and_read_delay_ms(c), commit_ms),
         .is_full = replica_waits_for_room(c->replica) || store_is_full(c->store),
+        .has_backlog = replica_has_deferred(c->replica),
         .clients_wait =
             is_blocked || proposer_delay_ns(c->proposer) >= HANDOVER_SLOW_MS * CB_NS_PER_MS,
     };

@@ -9,6 +9,9 @@
  * When all disks pause together, or are equally busy, an election would not help. */
 #define TRANSFER_MS 1000
 #define FASTER_BY 4
+/* A new leader keeps its backlog this long. By then the followers know which entries are committed,
+ * and have reported their own backlogs. */
+#define BACKLOG_NS (500 * CB_NS_PER_MS)
 /* Limits the wait for the successor's log, during which clients wait too. */
 #define CATCH_UP_MS 500
 /* A write can wait for the one before it. */
@@ -27,7 +30,7 @@ static bool is_shunned(const struct health_table *t, const struct health_row *ro
 
 static bool keeps_up(const struct health_table *t, const struct health_row *row)
 {
-    return row->progress.silent_ms < HANDOVER_SLOW_MS &&
+    return row->progress.silent_ms < HANDOVER_SLOW_MS && row->progress.backlog_ms == 0 &&
            row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index;
 }
 
@@ -166,6 +169,8 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
     case HANDOVER_OPERATOR:
     case HANDOVER_DISK:
         return can_lead;
+    case HANDOVER_BACKLOG:
+        return can_lead && row->progress.backlog_ms == 0;
     case HANDOVER_UNREACHABLE: /* certificates tend to expire together */
         return can_lead && row->report.disk_delay_ms < HANDOVER_SLOW_MS &&
                !row->report.omits_expiry;
@@ -277,6 +282,10 @@ log_transfer(const struct handover *h, const struct health_table *t, const struc
         cb_log(CB_LOG_WARN, h->disk.is_full ? "space.hands-over" : "disk.leadership_transfer",
                "member=%" PRIu64 " why=\"this disk is %s\"", to->progress.id,
                h->disk.is_full ? "full" : "slow");
+    } else if (h->reason == HANDOVER_BACKLOG) {
+        cb_log(CB_LOG_WARN, "disk.leadership_transfer",
+               "member=%" PRIu64 " why=\"this node has not applied all committed entries\"",
+               to->progress.id);
     } else if (h->reason == HANDOVER_UNREACHABLE) {
         cb_log(CB_LOG_WARN, "leadership.unreachable", "successor=%s why=\"%s\"", to->progress.name,
                health_row_of(t, t->self)->report.is_certificate_expired
@@ -381,6 +390,12 @@ void handover_check(struct handover *h, const struct health_table *t, struct han
     track_gain(h, t);
     if (t->led_term == 0 || h->reachable_ns == 0 || !is_unreachable(t)) {
         h->reachable_ns = t->now_ns;
+    }
+    if (t->led_term == 0 || h->applied_ns == 0 || !disk.has_backlog) {
+        h->applied_ns = t->now_ns;
+    }
+    if (h->reason == HANDOVER_NONE && t->now_ns - h->applied_ns >= BACKLOG_NS && may_retry) {
+        (void)handover_begin(h, t, HANDOVER_BACKLOG, 0);
     }
     if (h->reason == HANDOVER_NONE && disk.delay_ms >= TRANSFER_MS && may_retry) {
         (void)handover_begin(h, t, HANDOVER_DISK, 0);

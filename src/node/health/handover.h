@@ -20,6 +20,7 @@ enum handover_reason {
     HANDOVER_STOP,
     HANDOVER_OPERATOR, /* transfer-leader, or the leader's removal (dissertation, section 4.2.2) */
     HANDOVER_DISK,
+    HANDOVER_BACKLOG,     /* this member was elected with deferred entries (ADR 40) */
     HANDOVER_UNREACHABLE, /* by the followers' reports */
     HANDOVER_PROXIES,     /* another member would serve more proxies (ADR 39) */
 };
@@ -28,6 +29,7 @@ enum handover_reason {
 struct handover_disk {
     uint64_t delay_ms; /* the part of its delay that harms clients */
     bool is_full;
+    bool has_backlog;
     bool clients_wait;
 };
 
@@ -37,6 +39,7 @@ struct handover {
     uint64_t begun_ns;           /* of the last attempt; 0: there was none */
     uint64_t voted_ns;           /* by when the successor has its vote; 0: TimeoutNow is not sent */
     uint64_t reachable_ns;       /* when this member last did not lead, or could be reached */
+    uint64_t applied_ns;         /* when it last did not lead, or had no backlog */
     uint64_t following_ns;       /* when it last did not lead */
     struct {
         uint32_t count;    /* how many more proxies the best successor would serve */

@@ -125,6 +125,11 @@ static bool has_failed(const struct health_table *t,
                      "network is too slow, or it has just restarted",
                      cb_excess(t->commit_index, row->progress.match_index));
     }
+    if (row->progress.backlog_ms >= CB_DISK_STALLED_MS) {
+        return lacks_space(row, FULL, out) ||
+               FAULT(out, "it has the log, but its database is behind, so it could not serve as "
+                          "the leader: it has missed a bulk operation, or its disk is too slow");
+    }
     return (row->contact.reply == HEALTH_REPLY_OTHER || row->contact.missed >= HEALTH_MISSED) &&
            FAULT(out, "it does not reply over gRPC at %s: proxies could not reach it as the leader",
                  grpc);

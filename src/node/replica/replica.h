@@ -268,12 +268,18 @@ void replica_hold_appends(struct replica *r, bool hold);
 /* Returns true if committed entries wait for replica_apply_deferred. The owner limits them with
  * replica_hold_appends, and by proposing nothing. */
 bool replica_has_deferred(const struct replica *r);
+/* Returns the memory that they use. */
+uint64_t replica_deferred_bytes(const struct replica *r);
 /* Applies the oldest of them. Of the callbacks, only `turn` may call it. */
 void replica_apply_deferred(struct replica *r);
-/* Makes this follower's acknowledgements ask the leader for less background work. */
+/* Makes this follower's acknowledgements ask the leader for less background work. Deferred entries
+ * have that effect too. */
 void replica_set_busy(struct replica *r, bool is_busy);
 /* Returns true if this leader has no quorum without such followers. */
 bool replica_is_quorum_busy(struct replica *r);
+/* Returns true if this leader should propose nothing until a follower has applied its deferred
+ * entries. Otherwise all backlogs could grow to their limits, and make a failover slow. */
+bool replica_awaits_successor(struct replica *r);
 
 /* What the transport sees of another member. The connection that it had made has ended: it may have
  * died, or not. */
@@ -379,8 +385,9 @@ struct replica_peer_status {
     uint64_t silent_ms; /* since it answered entries or a heartbeat; UINT64_MAX: not in this term */
     uint64_t write_ms;  /* how long it took to store the last entries that it acknowledged */
     uint64_t late_ms;   /* since it had what was committed a moment before; UINT64_MAX: not yet */
-    bool is_fetching;   /* the state: it was too far behind for the log */
-    bool is_log_full;   /* it has said that its log can take no more; of this member too */
+    uint64_t backlog_ms;    /* for how long it has had deferred entries; UINT64_MAX: not known */
+    bool is_fetching;       /* the state: it was too far behind for the log */
+    bool is_log_full;       /* it has said that its log can take no more; of this member too */
     bool has_other_history; /* on any member; of this member itself: replica_is_disputed */
 };
 

@@ -1,7 +1,8 @@
 /* Passes committed entries to the owner, as fast as that can store their changes (ADR 40).
  *
  * libraft delivers all committed entries at once, and counts them as applied. Those that the owner
- * cannot take yet are *deferred*: they wait here as copies. A snapshot waits for them too. */
+ * cannot take yet are *deferred*: they wait here as copies, and are this member's *backlog*. A
+ * snapshot waits for them too. */
 #include <inttypes.h>
 
 #include "common/base/cb_mem.h"
@@ -21,13 +22,24 @@ static void apply(struct replica *r, const struct replica_entry *e)
     r->events.apply(r->events.data, e);
 }
 
+static size_t size_of(const struct replica_entry *e)
+{
+    return sizeof(struct deferred) + e->bytes.len;
+}
+
 static void defer(struct replica *r, const struct replica_entry *e)
 {
-    struct deferred *d = cb_malloc(sizeof(*d) + e->bytes.len);
+    struct deferred *d = cb_malloc(size_of(e));
     d->entry = *e;
     d->entry.bytes.ptr = memcpy(d->bytes, e->bytes.ptr, e->bytes.len);
     cb_list_push_back(&r->deferred, &d->link);
+    r->deferred_bytes += size_of(e);
     r->counters.entries_deferred++;
+}
+
+uint64_t replica_deferred_bytes(const struct replica *r)
+{
+    return r->deferred_bytes;
 }
 
 bool replica_has_deferred(const struct replica *r)
@@ -40,6 +52,7 @@ void replica_apply_deferred(struct replica *r)
     CB_ASSERT(r->depth == 0 && replica_has_deferred(r));
     struct deferred *d = CB_CONTAINER(r->deferred.next, struct deferred, link);
     cb_list_remove(&d->link);
+    r->deferred_bytes -= size_of(&d->entry);
     apply(r, &d->entry);
     cb_free(d);
 }
@@ -51,6 +64,7 @@ void replica_drop_deferred(struct replica *r)
         cb_free(CB_CONTAINER(it, struct deferred, link));
     }
     cb_list_init(&r->deferred);
+    r->deferred_bytes = 0;
 }
 
 /* The entry that the owner's state ends with must be the log's own at that index. */
@@ -115,6 +129,24 @@ bool replica_is_quorum_busy(struct replica *r)
         }
     }
     return ready <= voters / 2;
+}
+
+/* The wait begins when the last follower gets a backlog, so that backlog is short. A follower that
+ * has missed a flood, or whose disk has stalled, is not waited for. */
+bool replica_awaits_successor(struct replica *r)
+{
+    uint64_t now_ms = replica_now_ms(r);
+    bool is_awaited = false;
+    for (const struct replica_peer *p = r->peers; p < r->peers + CB_CLUSTER_NODES_MAX; p++) {
+        if (p->follow_term != raft_current_term(&r->raft) || p->applied_ms == 0) {
+            continue;
+        }
+        if (!p->has_backlog && now_ms - p->applied_ms < r->config.election_ms) {
+            return false;
+        }
+        is_awaited |= p->has_backlog && now_ms - p->applied_ms < CB_DISK_STALLED_MS;
+    }
+    return is_awaited;
 }
 
 void replica_set_busy(struct replica *r, bool is_busy)

@@ -11,6 +11,7 @@
 /* Of `features`, in which libraft 0.22 uses the lowest bit alone. */
 #define FEATURE_CONFIRMS 0x8000u
 #define FEATURE_BUSY 0x4000u
+#define FEATURE_BACKLOG 0x2000u
 
 static void
 send_word(struct replica *r, uint64_t to, enum raft_message_type type, struct raft_timeout_now word)
@@ -112,7 +113,12 @@ void replica_confirm_look(struct replica *r, uint64_t id)
 
 void replica_confirm_announce(const struct replica *r, unsigned short *features)
 {
-    *features |= r->is_busy ? FEATURE_CONFIRMS | FEATURE_BUSY : FEATURE_CONFIRMS;
+    *features |= FEATURE_CONFIRMS;
+    if (replica_has_deferred(r)) {
+        *features |= FEATURE_BACKLOG | FEATURE_BUSY;
+    } else if (r->is_busy) {
+        *features |= FEATURE_BUSY;
+    }
 }
 
 void replica_confirm_note(struct replica *r, uint64_t id, unsigned short *features)
@@ -120,7 +126,8 @@ void replica_confirm_note(struct replica *r, uint64_t id, unsigned short *featur
     struct replica_peer *p = replica_peer_of(r, id);
     p->confirms = (*features & FEATURE_CONFIRMS) != 0;
     p->is_busy = (*features & FEATURE_BUSY) != 0;
-    *features &= (unsigned short)~(FEATURE_CONFIRMS | FEATURE_BUSY);
+    p->has_backlog = (*features & FEATURE_BACKLOG) != 0;
+    *features &= (unsigned short)~(FEATURE_CONFIRMS | FEATURE_BUSY | FEATURE_BACKLOG);
 }
 
 /* Entries that a member has told its leader of are never cut in that leader's term. After

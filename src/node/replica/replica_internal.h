@@ -45,8 +45,9 @@ struct replica_peer {
     bool has_rejected;   /* entries, since it was told: it needs a newer snapshot */
     bool has_capacity;   /* it has told how much its log can store, in KiB */
     unsigned short capacity;
-    bool is_busy;   /* as in replica_set_busy */
-    bool owes_vote; /* replica_vote.c: this candidate waits for its reply */
+    bool is_busy;     /* as in replica_set_busy */
+    bool has_backlog; /* as replica_has_deferred */
+    bool owes_vote;   /* replica_vote.c: this candidate waits for its reply */
     /* replica_confirm.c */
     bool confirms;           /* it can be asked */
     uint64_t confirmed_term; /* what it answered last, in that term */
@@ -55,6 +56,7 @@ struct replica_peer {
     uint64_t follow_term;
     uint64_t answered_ms; /* when it last answered entries or a heartbeat */
     uint64_t reached_ms;  /* when it last had what had been committed a moment before; 0: not yet */
+    uint64_t applied_ms;  /* the same, without a backlog */
     uint64_t goal;        /* an index that it is to have next */
     uint64_t match;       /* in its last answer */
     uint64_t awaited, awaited_ms; /* the last index when it was seen to lack entries, or 0 */
@@ -171,6 +173,7 @@ struct replica {
 
     /* replica_apply.c */
     struct cb_list deferred; /* the entries after `applied`, up to `delivered` */
+    uint64_t deferred_bytes;
     bool is_busy;
 
     /* replica_disk.c */

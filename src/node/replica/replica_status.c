@@ -91,12 +91,15 @@ void replica_follows(struct replica *r, uint64_t id, const struct raft_append_en
     p->answered_ms = now;
     if (comes_back) {
         p->goal = raft_commit_index(&r->raft);
-        p->reached_ms = p->awaited = 0;
+        p->reached_ms = p->applied_ms = p->awaited = 0;
     }
     measure_write(r, p, m->rejected == 0 ? m->last_log_index : match);
     if (match >= p->goal) {
         p->reached_ms = now;
         p->goal = raft_commit_index(&r->raft);
+        if (!p->has_backlog) {
+            p->applied_ms = now;
+        }
     }
 }
 
@@ -110,6 +113,10 @@ static void follower_status(struct replica *r, struct replica_peer_status *out)
     out->silent_ms = has_answered ? replica_now_ms(r) - p->answered_ms : UINT64_MAX;
     bool has_reached = has_answered && p->reached_ms != 0;
     out->late_ms = has_reached ? replica_now_ms(r) - p->reached_ms : UINT64_MAX;
+    if (has_answered && p->has_backlog) {
+        out->backlog_ms =
+            p->applied_ms != 0 ? cb_max(replica_now_ms(r) - p->applied_ms, 1) : UINT64_MAX;
+    }
     out->write_ms = cb_max(p->write_ms[0], p->write_ms[1]);
     out->is_fetching = p->is_behind;
 }

@@ -108,6 +108,13 @@ static bool find_needed_index(const struct ctl_status *s,
                            m->name, from->name, m->name);
         }
     }
+    if (ctl_status_value(from, "deferred_bytes") > 0) {
+        return CB_FAIL(error,
+                       "there is no leader, and %s is still applying committed entries, so the "
+                       "copy would lack acknowledged jobs. Run this command again when "
+                       "'coolbeans status --counters' shows deferred_bytes 0 for it",
+                       from->name);
+    }
     uint64_t last = ctl_status_value(from, "log_last_index");
     *index = from->commit >= last ? from->applied : MAX(last, from->applied);
     if (*index > from->applied && from->leader == 0) {

@@ -30,8 +30,8 @@ struct replica {
     uint64_t leader;        /* what replica_leader says */
     bool is_without_leader; /* what replica_hears_leader denies */
     uint64_t leader_silent_ms;
-    bool waits_for_room, is_over_limit;
-    uint64_t write_delay_ms, last_index;
+    bool waits_for_room, is_over_limit, awaits_successor;
+    uint64_t write_delay_ms, last_index, deferred_bytes;
     uint64_t match[CB_CLUSTER_NODES_MAX];   /* of `members`; 0: not known */
     uint64_t late_ms[CB_CLUSTER_NODES_MAX]; /* of `members` */
     enum replica_agreement agreement;       /* with every other member */

@@ -129,14 +129,22 @@ void replica_hold_appends(struct replica *r, bool hold)
 
 bool replica_has_deferred(const struct replica *r)
 {
-    (void)r;
-    return false;
+    return r->deferred_bytes > 0;
+}
+
+uint64_t replica_deferred_bytes(const struct replica *r)
+{
+    return r->deferred_bytes;
 }
 
 void replica_apply_deferred(struct replica *r)
 {
-    (void)r;
-    CB_UNREACHABLE("this replica defers nothing");
+    r->deferred_bytes = 0;
+}
+
+bool replica_awaits_successor(struct replica *r)
+{
+    return r->awaits_successor;
 }
 
 void replica_set_busy(struct replica *r, bool is_busy)

@@ -196,6 +196,10 @@ static void a_store_that_is_behind_holds_the_replica_and_the_proposer(void **sta
         assert_true(r->events.may_apply(r->events.data));
         put_and_turn(r, CB_JOB_SIZE_MAX);
     }
+    r->replica.deferred_bytes = core_memory_budget(r->core)->deferred;
+    core_before_sleep(r->core);
+    assert_false(r->replica.holds_appends);
+    r->replica.deferred_bytes++;
     core_before_sleep(r->core);
     assert_true(r->replica.holds_appends);
     core_rig_role(r, REPLICA_LEADER);
@@ -206,8 +210,13 @@ static void a_store_that_is_behind_holds_the_replica_and_the_proposer(void **sta
     store_mem_disk_set_full(r->disk, false);
     while (core_rig_store(r) > 0) {
     }
+    r->replica.awaits_successor = true;
+    core_turn(r->core);
     core_before_sleep(r->core);
     assert_false(r->replica.holds_appends);
+    core_turn(r->core);
+    assert_int_equal(r->replica.n_proposed, 0);
+    r->replica.awaits_successor = false;
     core_turn(r->core);
     assert_int_equal(r->replica.n_proposed, 1);
 }

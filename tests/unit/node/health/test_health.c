@@ -74,6 +74,8 @@ static void each_failure_has_its_verdict(void **state)
     EXPECT(b->progress.late_ms = 3000, "behind", false);
     EXPECT((b->progress.late_ms = 3000, b->space.wanted = 1), "full", false);
     EXPECT((b->progress.late_ms = 3000, b->progress.is_fetching = true), "fetching", false);
+    EXPECT(b->progress.backlog_ms = 2999, "", true);
+    EXPECT(b->progress.backlog_ms = 3000, "database", false);
     EXPECT(b->progress.is_log_full = true, "full", false);
     EXPECT(b->progress.has_other_history = true, "history", false);
     EXPECT(b->report.disk_delay_ms = 3000, "stalled", false);
@@ -159,6 +161,24 @@ static void a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was(v
     assert_true(slow_leader_hands_over(13000, 60000));
 }
 
+static void a_leader_with_a_backlog_hands_over_only_to_a_member_without_one(void **state)
+{
+    (void)state;
+    const struct handover_disk disk = {.has_backlog = true, .clients_wait = true};
+    struct handover h = {0};
+    lead(3);
+    handover_check(&h, &t, disk);
+    assert_int_equal(h.reason, HANDOVER_NONE); /* the followers may not have reported theirs */
+    b->progress.backlog_ms = c->progress.backlog_ms = 1;
+    t.now_ns += CB_NS_PER_S;
+    handover_check(&h, &t, disk);
+    assert_int_equal(h.reason, HANDOVER_NONE);
+    c->progress.backlog_ms = 0;
+    handover_check(&h, &t, disk);
+    handover_continue(&h, &t, NULL);
+    assert_int_equal(successor, 3);
+}
+
 static bool is_paused_after(struct handover *h, uint64_t ms)
 {
     t.now_ns += ms * CB_NS_PER_MS;
@@ -192,6 +212,7 @@ int main(void)
         cmocka_unit_test(the_healthiest_member_succeeds),
         cmocka_unit_test(an_idle_disk_is_not_taken_for_a_fast_one),
         cmocka_unit_test(a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was),
+        cmocka_unit_test(a_leader_with_a_backlog_hands_over_only_to_a_member_without_one),
         cmocka_unit_test(the_leader_waits_for_a_slow_successors_log_and_vote),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

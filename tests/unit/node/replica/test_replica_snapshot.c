@@ -128,6 +128,29 @@ static void a_busy_follower_counts_only_if_the_quorum_needs_it(void **state)
     assert_true(replica_is_quorum_busy(leader->r));
 }
 
+static void a_leader_waits_briefly_for_the_last_follower_without_a_backlog(void **state)
+{
+    (void)state;
+    struct member *last = &c.m[0 + 1 + 2 - leader->at - away->at];
+    away->defers = true;
+    cluster_write(&c, leader, 5);
+    fake_world_run(c.world, 1000);
+    assert_false(replica_awaits_successor(leader->r));
+    assert_false(replica_is_quorum_busy(leader->r));
+    last->defers = true;
+    cluster_write(&c, leader, 5);
+    fake_world_run(c.world, 1000);
+    assert_true(replica_awaits_successor(leader->r));
+    fake_world_run(c.world, CB_DISK_STALLED_MS);
+    assert_false(replica_awaits_successor(leader->r));
+    assert_true(replica_is_quorum_busy(leader->r));
+    assert_true(replica_deferred_bytes(away->r) > replica_deferred_bytes(last->r));
+    while (replica_has_deferred(last->r)) {
+        replica_apply_deferred(last->r);
+    }
+    assert_int_equal(replica_deferred_bytes(last->r), 0);
+}
+
 static uint64_t entries_kept(uint64_t log_bytes)
 {
     struct cluster small;
@@ -449,6 +472,7 @@ int main(void)
         TEST(a_marker_waits_for_deferred_entries),
         TEST(a_fetched_state_replaces_deferred_entries),
         TEST(a_busy_follower_counts_only_if_the_quorum_needs_it),
+        TEST(a_leader_waits_briefly_for_the_last_follower_without_a_backlog),
         TEST(large_entries_make_a_short_log),
         TEST(a_restart_from_a_marker),
         TEST(a_state_behind_the_log_is_refused),
