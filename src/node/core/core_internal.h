@@ -244,6 +244,8 @@ void core_space_heard(struct core *c, uint64_t id, const struct health_report *r
 /* Tells the proposer whether puts are refused. */
 void core_space_decide(struct core *c);
 bool core_space_wants_reports(const struct core *c);
+/* Returns HEALTH_HAS_SPACE or HEALTH_LACKS_SPACE. */
+unsigned core_space_signals(const struct core *c);
 
 /* ---- core_stall.c ---- */
 

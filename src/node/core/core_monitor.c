@@ -49,6 +49,13 @@ const struct reach_list *core_reach(const struct core *c)
     return &c->reach;
 }
 
+static void send_signals(struct core *c)
+{
+    replica_set_signals(c->replica, reach_signals(&c->reach, &c->health, c->view.leader_id) |
+                                        handover_signals(&c->handover, &c->view, core_now(c)) |
+                                        core_space_signals(c));
+}
+
 void core_monitor_turn(struct core *c)
 {
     if (!c->is_started || c->is_stopped) {
@@ -60,8 +67,10 @@ void core_monitor_turn(struct core *c)
         c->checked_ns = now;
         c->space_index = 0;
         reach_update(&c->reach, core_health(c));
+        c->health.hears_proxy = proposer_hears_proxy(c->proposer);
         core_budget_check(c);
         core_stall_check(c);
+        send_signals(c);
         note_refusals(c);
     }
     core_space_decide(c);

@@ -4,6 +4,7 @@
  * or stores no entries offers no space, but that alone refuses nothing. While members that have not
  * reported in this term could decide it either way, the log's last decision stands.
  * A member whose files were deleted counts as full, because its copy ends with its process.
+ * Without a recent report, the member's own verdict in its Raft acknowledgements counts.
  *
  * Memory: a member that runs out is killed, so the smallest voter sets the limit. It does so
  * also while it is down, because it must load the whole state when it returns.
@@ -23,6 +24,17 @@ static bool is_current(const struct core *c)
 static struct budget_member member_of(const struct health_row *row)
 {
     return (struct budget_member){row->report.job_memory, row->report.keeps_bodies};
+}
+
+static bool is_low(const struct health_row *row)
+{
+    return row->space.free < row->space.wanted || row->report.has_deleted_files;
+}
+
+unsigned core_space_signals(const struct core *c)
+{
+    return is_low(health_row_of(&c->health, c->config.self)) ? HEALTH_LACKS_SPACE
+                                                             : HEALTH_HAS_SPACE;
 }
 
 static void evaluate(const struct core *c, struct health_row *row, struct budget_queue queue)
@@ -113,16 +125,17 @@ void core_space_decide(struct core *c)
     size_t unknown = 0;
     for (struct health_row *row = t->rows; row < t->rows + t->n; row++) {
         voters += row->progress.role == REPLICA_VOTER;
-        if (row->progress.role != REPLICA_VOTER ||
-            t->now_ns - row->space.heard_ns >= HEALTH_REPORT_NS) {
+        if (row->progress.role != REPLICA_VOTER) {
             continue;
         }
-        if (!row->space.is_known) {
+        if (t->now_ns - row->space.heard_ns >= HEALTH_REPORT_NS) {
+            low += (row->progress.signals & HEALTH_LACKS_SPACE) != 0;
+        } else if (row->space.is_known) {
+            evaluate(c, row, queue);
+            low += is_low(row);
+        } else {
             unknown++;
-            continue;
         }
-        evaluate(c, row, queue);
-        low += row->space.free < row->space.wanted || row->report.has_deleted_files;
         with_space += health_verdict(t, row).can_store;
     }
     const struct jsm_memory state = core_state_memory(c);

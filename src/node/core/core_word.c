@@ -21,17 +21,16 @@ bool core_wants_word(const struct core *c)
 static struct health_report own_report(const struct core *c)
 {
     const struct health_row *leader = health_row_of(&c->health, c->view.leader_id);
-    return (struct health_report){
-        .free = core_free_space(c),
-        .disk_delay_ms = core_disk_delay_ms(c),
-        .job_memory = c->memory.jobs,
-        .keeps_bodies = c->memory.body_cache == 0,
-        .is_compacting = c->compaction.phase != CORE_COMPACTION_IDLE,
-        .has_deleted_files = c->has_deleted_files,
-        .level_max = c->config.level_max,
-        .proxies_gained = leader->proxies_lost,
-        .shunned_ms = cb_excess(c->handover.shunned_until_ns, core_now(c)) / CB_NS_PER_MS,
-        .is_certificate_expired = c->is_certificate_expired};
+    return (struct health_report){.free = core_free_space(c),
+                                  .disk_delay_ms = core_disk_delay_ms(c),
+                                  .job_memory = c->memory.jobs,
+                                  .keeps_bodies = c->memory.body_cache == 0,
+                                  .is_compacting = c->compaction.phase != CORE_COMPACTION_IDLE,
+                                  .has_deleted_files = c->has_deleted_files,
+                                  .level_max = c->config.level_max,
+                                  .proxies_gained = leader->proxies_lost,
+                                  .shunned_ms = handover_shunned_ms(&c->handover, core_now(c)),
+                                  .is_certificate_expired = c->is_certificate_expired};
 }
 
 void core_set_certificate_expired(struct core *c, bool is_expired)

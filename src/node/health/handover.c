@@ -18,121 +18,9 @@
 #define WRITES_AWAITED 2
 #define RETRY_NS (5 * CB_NS_PER_S)
 #define RETRY_WHILE_CLIENTS_WAIT_NS CB_NS_PER_S
-/* The shortest time between two transfers for proxies, by any members. */
-#define PROXIES_INTERVAL_NS (60 * CB_NS_PER_S)
-
-/* ---- who would serve more proxies ---- */
-
-static bool is_shunned(const struct health_table *t, const struct health_row *row)
-{
-    return t->now_ns < row->shunned_until_ns;
-}
-
-static bool keeps_up(const struct health_table *t, const struct health_row *row)
-{
-    return row->progress.silent_ms < HANDOVER_SLOW_MS && row->progress.backlog_ms == 0 &&
-           row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index;
-}
-
-/* Returns true if the member does not reply over gRPC, so its proxies' reports cannot arrive. */
-static bool is_lost(const struct health_table *t, const struct health_row *row)
-{
-    return row->progress.id != t->self && row->contact.missed >= HEALTH_MISSED;
-}
-
-static bool is_majority(const struct health_table *t, size_t count)
-{
-    return count > t->n / 2;
-}
-
-/* The count includes this member. */
-static uint32_t count_reached(const struct health_table *t)
-{
-    uint32_t count = 0;
-    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        count += !is_lost(t, row);
-    }
-    return count;
-}
-
-static bool is_isolated(const struct health_table *t)
-{
-    return !is_majority(t, count_reached(t));
-}
-
-/* Returns true if the member has not replied since well before this leader's term. */
-static bool is_long_lost(const struct handover *h, const struct health_row *row)
-{
-    return row->contact.asked_ns <= cb_excess(h->following_ns, HEALTH_SURE_NS);
-}
-
-/* Returns true if a transfer made this member the leader soon after it lost the others, or after it
- * stepped aside. That suggests a fault between all hosts, where another transfer would not help. */
-static bool follows_isolated_leader(const struct handover *h, const struct health_table *t)
-{
-    uint64_t last_ns = cb_excess(h->shunned_until_ns, HEALTH_SHUNNED_NS);
-    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        last_ns = cb_max(last_ns, is_lost(t, row) ? row->contact.asked_ns : 0);
-    }
-    return t->leads_by_transfer && last_ns != 0 && h->following_ns < last_ns + PROXIES_INTERVAL_NS;
-}
-
-/* The fault may be this member's after all, so it stays only for a while. The time grows, so that
- * leadership moves ever more rarely if no member does better. */
-static bool stays_in_isolation(const struct handover *h, const struct health_table *t)
-{
-    return follows_isolated_leader(h, t) &&
-           t->now_ns - h->following_ns < cb_max(h->isolated_transfers, 1) * PROXIES_INTERVAL_NS;
-}
-
-static bool was_elected_in_isolation(const struct handover *h, const struct health_table *t)
-{
-    unsigned lost = 0;
-    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        lost += is_lost(t, row) && is_long_lost(h, row);
-    }
-    return !is_majority(t, t->n - lost) && !stays_in_isolation(h, t);
-}
-
-/* An isolated leader assumes one stranded proxy, since its own host is the likely cause. If a
- * majority runs beyond the fault, it assumes one for each member on its own side, whose proxies
- * would otherwise keep it there. */
-static uint32_t count_assumed(const struct health_table *t)
-{
-    unsigned beyond = 0;
-    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        beyond += is_lost(t, row) && keeps_up(t, row);
-    }
-    return is_majority(t, beyond) ? count_reached(t) : 1;
-}
-
-static uint32_t
-assumed_gain(const struct handover *h, const struct health_table *t, const struct health_row *row)
-{
-    struct health_row reachable = *row;
-    reachable.contact.missed = 0;
-    bool qualifies = (!is_long_lost(h, row) || was_elected_in_isolation(h, t)) &&
-                     keeps_up(t, row) && health_verdict(t, &reachable).can_lead;
-    return qualifies ? count_assumed(t) : 0;
-}
-
-/* The member need not be healthy: workers must reach a full cluster to drain it. */
-static uint32_t reported_gain(const struct health_table *t, const struct health_row *row)
-{
-    return health_verdict(t, row).can_lead && !is_shunned(t, row) ? row->report.proxies_gained : 0;
-}
-
-/* Returns how many more proxies the member would serve than this leader does. */
-static uint32_t
-gain_of(const struct handover *h, const struct health_table *t, const struct health_row *row)
-{
-    if (row->progress.id == t->self) {
-        return 0;
-    }
-    uint32_t gained =
-        is_lost(t, row) && is_isolated(t) ? assumed_gain(h, t, row) : reported_gain(t, row);
-    return (uint32_t)cb_excess(gained, row->proxies_lost);
-}
+/* After a transfer for proxies, the successor makes none, and this member loses ties. */
+#define SUCCESSOR_WAITS_NS (60 * CB_NS_PER_S)
+#define SHUNNED_NS (600 * CB_NS_PER_S)
 
 /* ---- the successor ---- */
 
@@ -162,10 +50,8 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
     bool can_lead = health_verdict(t, row).can_lead;
     switch (h->reason) {
     case HANDOVER_STOP:
-        /* The alternative is an election, which any voter may win. An isolated member steps aside
-         * sooner after an election than after a transfer. */
-        return row->progress.role == REPLICA_VOTER && row->progress.silent_ms != UINT64_MAX &&
-               row->contact.missed < HEALTH_MISSED;
+        /* The alternative is an election, which any voter may win. */
+        return row->progress.role == REPLICA_VOTER && row->progress.silent_ms != UINT64_MAX;
     case HANDOVER_OPERATOR:
     case HANDOVER_DISK:
         return can_lead;
@@ -173,9 +59,9 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
         return can_lead && row->progress.backlog_ms == 0;
     case HANDOVER_UNREACHABLE: /* certificates tend to expire together */
         return can_lead && row->report.disk_delay_ms < HANDOVER_SLOW_MS &&
-               !row->report.omits_expiry;
+               !row->report.omits_expiry && row->report.proxies_gained >= row->proxies_lost;
     case HANDOVER_PROXIES:
-        return h->gain.count > 0 && gain_of(h, t, row) >= h->gain.count;
+        return h->proxies.state == REACH_DUE && reach_gain(t, row) >= h->proxies.gain;
     case HANDOVER_NONE:
         break;
     }
@@ -193,7 +79,9 @@ static bool is_faster(const struct health_table *t, const struct health_row *row
 static bool
 is_prompt(const struct handover *h, const struct health_table *t, const struct health_row *row)
 {
-    return keeps_up(t, row) && row->contact.reply == HEALTH_REPLY_MEMBER &&
+    return row->progress.silent_ms < HANDOVER_SLOW_MS && row->progress.backlog_ms == 0 &&
+           row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index &&
+           row->contact.reply == HEALTH_REPLY_MEMBER &&
            (h->reason == HANDOVER_DISK ? is_faster(t, row, h->disk.delay_ms)
                                        : write_ms(row) < HANDOVER_SLOW_MS);
 }
@@ -203,7 +91,7 @@ static unsigned
 rank_of(const struct handover *h, const struct health_table *t, const struct health_row *row)
 {
     const struct health_verdict v = health_verdict(t, row);
-    bool serves_all = row->proxies_lost == 0 && !is_shunned(t, row);
+    bool serves_all = row->proxies_lost == 0 && row->report.shunned_ms == 0;
     return 8U * v.is_healthy + 4U * v.can_lead + 2U * is_prompt(h, t, row) + serves_all;
 }
 
@@ -213,12 +101,6 @@ static bool is_better(const struct handover *h,
                       const struct health_row *a,
                       const struct health_row *b)
 {
-    /* The last successor may be isolated too, so the members take turns, in the order of ids. */
-    if (h->reason == HANDOVER_PROXIES && h->isolated_transfers > 0) {
-        bool is_a_next = a->progress.id > h->last_successor;
-        bool is_b_next = b->progress.id > h->last_successor;
-        return is_a_next != is_b_next ? is_a_next : a->progress.id < b->progress.id;
-    }
     if (rank_of(h, t, a) != rank_of(h, t, b)) {
         return rank_of(h, t, a) > rank_of(h, t, b);
     }
@@ -293,8 +175,7 @@ log_transfer(const struct handover *h, const struct health_table *t, const struc
                    : "no follower reaches this node's gRPC port");
     } else if (h->reason == HANDOVER_PROXIES) {
         cb_log(CB_LOG_WARN, "leadership.unreachable", "successor=%s why=\"%s\"", to->progress.name,
-               is_isolated(t) ? "this node reaches too few followers' gRPC ports"
-                              : "proxies can use that member, but not this node");
+               "proxies can use that member, but not this node");
     }
 }
 
@@ -316,8 +197,11 @@ void handover_continue(struct handover *h, const struct health_table *t, struct 
     if (h->voted_ns == 0 && to != NULL && to->progress.match_index >= t->last_index &&
         replica_transfer(replica, to->progress.id)) {
         log_transfer(h, t, to);
-        h->last_successor = to->progress.id;
-        h->gain.acted_ns = h->reason == HANDOVER_PROXIES ? t->now_ns : 0;
+        if (h->reason == HANDOVER_PROXIES) {
+            h->left.term = t->led_term;
+            h->left.successor = to->progress.id;
+            h->left.ns = t->now_ns;
+        }
         h->voted_ns = t->now_ns + disk_wait_ms(to) * CB_NS_PER_MS;
     }
 }
@@ -340,40 +224,16 @@ static bool is_unreachable(const struct health_table *t)
            (replying > 0 && failing == replying);
 }
 
-/* A number that falls shows a busy leader which is getting through its proxies' handshakes. */
-static void track_gain(struct handover *h, const struct health_table *t)
+unsigned handover_signals(const struct handover *h, const struct replica_view *v, uint64_t now_ns)
 {
-    uint32_t count = 0;
-    for (size_t i = 0; t->led_term != 0 && i < t->n; i++) {
-        count = (uint32_t)cb_max(count, gain_of(h, t, &t->rows[i]));
-    }
-    h->gain.since_ns =
-        count == 0 || h->gain.count == 0 || count < h->gain.count ? t->now_ns : h->gain.since_ns;
-    h->gain.count = count;
+    /* Only that successor waits. An election or an operator may have chosen a faulty member. */
+    bool is_successor = v->term == h->left.term + 1 && v->leader_id == h->left.successor;
+    return is_successor && now_ns - h->left.ns < SUCCESSOR_WAITS_NS ? HEALTH_HANDED_OVER : 0;
 }
 
-/* This member's own transfer does not count. Something else has undone it, such as the successor's
- * crash, and the stranded proxies would close their clients during the wait. */
-static bool has_moved_lately(const struct health_table *t)
+uint64_t handover_shunned_ms(const struct handover *h, uint64_t now_ns)
 {
-    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        if (row->progress.id != t->self &&
-            row->shunned_until_ns > t->now_ns + HEALTH_SHUNNED_NS - PROXIES_INTERVAL_NS) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Only a transfer that has succeeded counts toward the limits. */
-static void note_following(struct handover *h, const struct health_table *t)
-{
-    if (h->gain.acted_ns != 0 && t->now_ns - h->gain.acted_ns < PROXIES_INTERVAL_NS) {
-        h->shunned_until_ns = t->now_ns + HEALTH_SHUNNED_NS;
-        h->isolated_transfers++;
-    }
-    h->gain.acted_ns = 0;
-    h->following_ns = t->now_ns;
+    return h->left.term != 0 ? cb_excess(h->left.ns + SHUNNED_NS, now_ns) / CB_NS_PER_MS : 0;
 }
 
 void handover_check(struct handover *h, const struct health_table *t, struct handover_disk disk)
@@ -381,13 +241,7 @@ void handover_check(struct handover *h, const struct health_table *t, struct han
     uint64_t retry_ns = disk.clients_wait ? RETRY_WHILE_CLIENTS_WAIT_NS : RETRY_NS;
     bool may_retry = h->begun_ns == 0 || t->now_ns - h->begun_ns >= retry_ns;
     h->disk = disk;
-    if (t->led_term == 0) {
-        note_following(h, t);
-    }
-    if (!is_isolated(t)) {
-        h->isolated_transfers = 0;
-    }
-    track_gain(h, t);
+    h->proxies = reach_step(h->proxies, t);
     if (t->led_term == 0 || h->reachable_ns == 0 || !is_unreachable(t)) {
         h->reachable_ns = t->now_ns;
     }
@@ -404,8 +258,7 @@ void handover_check(struct handover *h, const struct health_table *t, struct han
         handover_begin(h, t, HANDOVER_UNREACHABLE, 0)) {
         h->reachable_ns = t->now_ns; /* a failed attempt is repeated after the same time */
     }
-    if (h->reason == HANDOVER_NONE && t->now_ns - h->gain.since_ns >= HEALTH_SURE_NS && may_retry &&
-        !has_moved_lately(t)) {
+    if (h->reason == HANDOVER_NONE && h->proxies.state == REACH_DUE && may_retry) {
         (void)handover_begin(h, t, HANDOVER_PROXIES, 0);
     }
 }

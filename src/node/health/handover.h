@@ -10,7 +10,7 @@
 #ifndef CB_NODE_HEALTH_HANDOVER_H
 #define CB_NODE_HEALTH_HANDOVER_H
 
-#include "node/health/health.h"
+#include "node/health/reach.h"
 
 /* A leader polls the others quickly once its disk is this slow. */
 #define HANDOVER_SLOW_MS 500
@@ -40,15 +40,10 @@ struct handover {
     uint64_t voted_ns;           /* by when the successor has its vote; 0: TimeoutNow is not sent */
     uint64_t reachable_ns;       /* when this member last did not lead, or could be reached */
     uint64_t applied_ns;         /* when it last did not lead, or had no backlog */
-    uint64_t following_ns;       /* when it last did not lead */
+    struct reach_rule proxies;
     struct {
-        uint32_t count;    /* how many more proxies the best successor would serve */
-        uint64_t since_ns; /* that number has been positive, and has not fallen, since then */
-        uint64_t acted_ns; /* when TimeoutNow was sent for them; 0: not in this term */
-    } gain;
-    uint64_t shunned_until_ns;
-    uint32_t isolated_transfers; /* for proxies, since this member last reached a majority */
-    uint64_t last_successor;
+        uint64_t term, successor, ns;
+    } left; /* this member's last transfer for proxies */
     struct handover_disk disk;
 };
 
@@ -61,6 +56,10 @@ bool handover_begin(struct handover *h,
 /* Begins a transfer if the leader's disk is slow or proxies cannot reach it. Call it several times
  * a second, on followers too. */
 void handover_check(struct handover *h, const struct health_table *t, struct handover_disk disk);
+/* Returns HEALTH_HANDED_OVER or 0. */
+unsigned handover_signals(const struct handover *h, const struct replica_view *v, uint64_t now_ns);
+/* Returns health_report.shunned_ms. */
+uint64_t handover_shunned_ms(const struct handover *h, uint64_t now_ns);
 /* Completes or abandons the transfer. Until then the caller must not propose entries. */
 void handover_continue(struct handover *h, const struct health_table *t, struct replica *replica);
 

@@ -21,8 +21,15 @@
 #define HEALTH_REPORT_NS (10 * CB_NS_PER_S)
 /* A member must be unhealthy for this long before others act on it. A restart takes less. */
 #define HEALTH_SURE_NS (5 * CB_NS_PER_S)
-/* A member that gave up leadership because proxies could not use it is passed over this long. */
-#define HEALTH_SHUNNED_NS (600 * CB_NS_PER_S)
+
+/* The bits of replica_set_signals. A firewall for gRPC cannot stop them (ADR 39). */
+enum {
+    HEALTH_GAIN = 0x0ff,        /* as health_report.proxies_gained, up to this limit */
+    HEALTH_LOCAL_GAIN = 0x100,  /* a proxy on the member's own host is stranded */
+    HEALTH_HANDED_OVER = 0x200, /* to this leader, for proxies, within the last minute */
+    HEALTH_HAS_SPACE = 0x400,   /* for puts; a member that sends signals sets this or the next */
+    HEALTH_LACKS_SPACE = 0x800,
+};
 
 /* A member's report on itself. Fields that its release does not have are 0. */
 struct health_report {
@@ -39,7 +46,7 @@ struct health_report {
     uint64_t unreached[CB_CLUSTER_NODES_MAX]; /* ids of the members that do not reply to it */
     uint32_t n_unreached;
     uint32_t proxies_gained; /* proxies on other hosts that can use it, but not the leader */
-    uint64_t shunned_ms;     /* what remains of HEALTH_SHUNNED_NS */
+    uint64_t shunned_ms;     /* not 0 for a while after it has handed over for proxies */
 };
 
 /* The result of the last status exchange with a member's gRPC address. */
@@ -76,7 +83,6 @@ struct health_row {
     struct health_contact contact;
     struct health_space space;
     uint32_t proxies_lost; /* proxies on other hosts that can use this member, but not the row's */
-    uint64_t shunned_until_ns; /* outlasts a restart of that member */
 };
 
 struct health_table {
@@ -84,7 +90,7 @@ struct health_table {
     uint64_t election_ms;
     uint64_t now_ns;   /* of the last update */
     uint64_t led_term; /* the term in which this member leads; 0: it does not */
-    bool leads_by_transfer;
+    bool hears_proxy;  /* it has a live stream of some proxy */
     uint64_t commit_index, last_index;
     struct health_row rows[CB_CLUSTER_NODES_MAX]; /* in the order of Raft's configuration */
     size_t n;

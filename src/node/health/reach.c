@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 
 /* A report expires when this many further ones should have arrived. */
@@ -50,4 +51,58 @@ void reach_update(struct reach_list *l, struct health_table *t)
                                  (t->led_term != 0 || reach_is_stranded(e, row->progress.id));
         }
     }
+}
+
+unsigned reach_signals(const struct reach_list *l, const struct health_table *t, uint64_t leader)
+{
+    const struct health_report *own = &health_row_of(t, t->self)->report;
+    if (own->is_certificate_expired || own->disk_delay_ms >= CB_DISK_STALLED_MS) {
+        return 0; /* the leader may lack the report which shows that this member cannot lead */
+    }
+    unsigned signals = (unsigned)cb_min(health_row_of(t, leader)->proxies_lost, HEALTH_GAIN);
+    for (const struct reach_entry *e = l->entries; e < l->entries + l->n; e++) {
+        if (e->is_local && reach_is_stranded(e, leader) && wire_reach_has(&e->report, t->self)) {
+            signals |= HEALTH_LOCAL_GAIN;
+        }
+    }
+    return signals;
+}
+
+/* The member need not be healthy: workers must reach a full cluster to drain it. */
+uint32_t reach_gain(const struct health_table *t, const struct health_row *row)
+{
+    struct health_row judged = *row;
+    uint32_t gained = row->progress.signals & HEALTH_GAIN;
+    if (gained == 0 && !t->hears_proxy) {
+        gained = (row->progress.signals & HEALTH_LOCAL_GAIN) != 0;
+    }
+    if (row->progress.signals == 0) {
+        gained = row->report.proxies_gained; /* its release sends no signals */
+    } else {
+        judged.contact.missed = 0; /* a gain proves that its gRPC port works for proxies */
+    }
+    bool qualifies = row->progress.id != t->self && health_verdict(t, &judged).can_lead;
+    return qualifies ? (uint32_t)cb_excess(gained, row->proxies_lost) : 0;
+}
+
+struct reach_rule reach_step(struct reach_rule last, const struct health_table *t)
+{
+    struct reach_rule next = {.since_ns = last.since_ns};
+    bool is_successor = false;
+    for (const struct health_row *row = t->rows; t->led_term != 0 && row < t->rows + t->n; row++) {
+        next.gain = (uint32_t)cb_max(next.gain, reach_gain(t, row));
+        is_successor |= (row->progress.signals & HEALTH_HANDED_OVER) != 0;
+    }
+    /* A gain that falls shows a busy leader which is getting through its proxies' handshakes. */
+    if (last.gain == 0 || next.gain < last.gain) {
+        next.since_ns = t->now_ns;
+    }
+    if (next.gain == 0) {
+        next.state = REACH_NO_GAIN;
+    } else if (t->now_ns - next.since_ns < HEALTH_SURE_NS) {
+        next.state = REACH_CONFIRMING;
+    } else {
+        next.state = is_successor ? REACH_WAITING : REACH_DUE;
+    }
+    return next;
 }

@@ -1,5 +1,5 @@
-/* The recent reports of proxies that cannot use every member (ADR 39). A proxy without a report
- * counts as able to use all of them.
+/* Decides from the proxies' reports whether another member would serve more of them (ADR 39). A
+ * proxy without a report counts as able to use all members.
  *
  * Owns:      the reports, at most CB_SESSIONS_MAX. The list starts zeroed.
  * Threads:   the loop's.
@@ -26,6 +26,26 @@ void reach_fini(struct reach_list *l);
 void reach_record(struct reach_list *l, const struct wire_reach *m, bool is_local, uint64_t now_ns);
 /* Drops the reports that have expired, and sets `proxies_lost` in each row. */
 void reach_update(struct reach_list *l, struct health_table *t);
+
+/* Returns a follower's HEALTH_GAIN and HEALTH_LOCAL_GAIN. */
+unsigned reach_signals(const struct reach_list *l, const struct health_table *t, uint64_t leader);
+
+/* Returns how many more proxies the member would serve than this leader does. */
+uint32_t reach_gain(const struct health_table *t, const struct health_row *row);
+
+struct reach_rule {
+    enum {
+        REACH_NO_GAIN,
+        REACH_CONFIRMING, /* the gain has not lasted for HEALTH_SURE_NS */
+        REACH_WAITING,    /* this member is the successor of such a transfer, for a minute */
+        REACH_DUE,
+    } state;
+    uint32_t gain;     /* the highest of any member */
+    uint64_t since_ns; /* it has been positive, and has not fallen, since then */
+};
+
+/* Returns the rule's next state. The first one is zeroed. */
+struct reach_rule reach_step(struct reach_rule last, const struct health_table *t);
 
 /* Returns true if the proxy reaches this member, but cannot use `leader`. */
 static inline bool reach_is_stranded(const struct reach_entry *e, uint64_t leader)

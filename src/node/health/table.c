@@ -28,7 +28,6 @@ void health_update(struct health_table *t, const struct replica_status *s, uint6
     const struct health_table old = *t;
     t->now_ns = now_ns;
     t->led_term = s->view.role == REPLICA_LEADER ? s->view.term : 0;
-    t->leads_by_transfer = s->leads_by_transfer;
     t->commit_index = s->commit_index;
     t->last_index = s->last_index;
     t->n = s->peer_count;
@@ -41,7 +40,9 @@ void health_update(struct health_table *t, const struct replica_status *s, uint6
             row->space.heard_ns = row->space.stored_ns = now_ns;
         }
         row->progress = s->peers[i];
-        if (cb_max(row->progress.late_ms, row->report.disk_delay_ms) < CB_DISK_STALLED_MS) {
+        bool has_stalled = row->contact.reply == HEALTH_REPLY_MEMBER &&
+                           row->report.disk_delay_ms >= CB_DISK_STALLED_MS;
+        if (row->progress.late_ms < CB_DISK_STALLED_MS && !has_stalled) {
             row->space.stored_ns = now_ns;
         }
     }
@@ -66,10 +67,6 @@ struct health_row *health_record_report(struct health_table *t,
         .since_ns = continues ? row->contact.since_ns : t->now_ns,
     };
     row->report = *report;
-    if (report->shunned_ms > 0) {
-        row->shunned_until_ns =
-            t->now_ns + cb_min(report->shunned_ms * CB_NS_PER_MS, HEALTH_SHUNNED_NS);
-    }
     row->space.heard_ns = t->now_ns;
     return row;
 }

@@ -159,11 +159,14 @@ static bool has_deleted_files(const struct health_row *row, struct cb_buf *out)
 struct health_verdict health_verdict(const struct health_table *t, const struct health_row *row)
 {
     bool can_lead = !has_failed(t, row, "", "", NULL);
+    bool has_space = row->space.is_known && !is_low(row) && !row->report.has_deleted_files;
+    if (t->now_ns - row->space.heard_ns >= HEALTH_REPORT_NS) {
+        has_space = (row->progress.signals & HEALTH_HAS_SPACE) != 0;
+    }
     return (struct health_verdict){
         .is_healthy = can_lead && !has_deleted_files(row, NULL) && !is_degraded(t, row, NULL),
         /* A member that proxies cannot reach still stores entries. */
-        .can_store = row->space.is_known && !is_low(row) && !row->report.has_deleted_files &&
-                     t->now_ns - row->space.stored_ns < NOT_STORING_NS,
+        .can_store = has_space && t->now_ns - row->space.stored_ns < NOT_STORING_NS,
         .can_lead = can_lead,
     };
 }

@@ -93,6 +93,11 @@ struct proposer_stream *proposer_stream_open(struct proposer *p, void *owner)
     return streams_open(&p->ctx, &p->streams, owner);
 }
 
+bool proposer_hears_proxy(const struct proposer *p)
+{
+    return streams_any_is_live(&p->streams);
+}
+
 bool proposer_stream_message(struct proposer *p,
                              struct proposer_stream *st,
                              const struct wire_to_node *message)

@@ -223,6 +223,8 @@ void proposer_bodies_came(struct proposer *p);
 bool proposer_is_serving(const struct proposer *p);
 /* Returns the state as it is now, without a ticket: a newer leader may have changed it. */
 const struct jsm *proposer_machine(const struct proposer *p);
+/* Returns true if bytes have lately arrived from any proxy that has a stream. */
+bool proposer_hears_proxy(const struct proposer *p);
 /* Returns how long requests currently wait until they are applied; 0 if none waits. */
 uint64_t proposer_delay_ns(const struct proposer *p);
 

@@ -281,6 +281,11 @@ bool replica_is_quorum_busy(struct replica *r);
  * entries. Otherwise all backlogs could grow to their limits, and make a failover slow. */
 bool replica_awaits_successor(struct replica *r);
 
+#define REPLICA_SIGNALS_MAX 0xfffU
+/* Makes this follower's acknowledgements carry these bits to the leader. Releases up to 0.7.0 send
+ * none, and ignore them. */
+void replica_set_signals(struct replica *r, unsigned signals);
+
 /* What the transport sees of another member. The connection that it had made has ended: it may have
  * died, or not. */
 void replica_link_ended(struct replica *r, uint64_t id);
@@ -386,6 +391,7 @@ struct replica_peer_status {
     uint64_t write_ms;  /* how long it took to store the last entries that it acknowledged */
     uint64_t late_ms;   /* since it had what was committed a moment before; UINT64_MAX: not yet */
     uint64_t backlog_ms;    /* for how long it has had deferred entries; UINT64_MAX: not known */
+    unsigned signals;       /* as replica_set_signals; 0 if it has not replied lately */
     bool is_fetching;       /* the state: it was too far behind for the log */
     bool is_log_full;       /* it has said that its log can take no more; of this member too */
     bool has_other_history; /* on any member; of this member itself: replica_is_disputed */
@@ -399,8 +405,7 @@ struct replica_status {
     uint64_t snapshot_index;
     struct replica_mark appended;
     bool installing;
-    bool leads_by_transfer; /* its last election began with a leader's TimeoutNow */
-    size_t peer_count;      /* this member included */
+    size_t peer_count; /* this member included */
     struct replica_peer_status peers[CB_CLUSTER_NODES_MAX];
     struct replica_counters counters;
 };

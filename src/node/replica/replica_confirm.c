@@ -12,6 +12,8 @@
 #define FEATURE_CONFIRMS 0x8000u
 #define FEATURE_BUSY 0x4000u
 #define FEATURE_BACKLOG 0x2000u
+#define FEATURE_SIGNALS_SHIFT 1
+#define FEATURE_OF_LIBRAFT 0x0001u
 
 static void
 send_word(struct replica *r, uint64_t to, enum raft_message_type type, struct raft_timeout_now word)
@@ -111,9 +113,15 @@ void replica_confirm_look(struct replica *r, uint64_t id)
     }
 }
 
+void replica_set_signals(struct replica *r, unsigned signals)
+{
+    CB_ASSERT(signals <= REPLICA_SIGNALS_MAX);
+    r->signals = signals;
+}
+
 void replica_confirm_announce(const struct replica *r, unsigned short *features)
 {
-    *features |= FEATURE_CONFIRMS;
+    *features |= (unsigned short)(FEATURE_CONFIRMS | r->signals << FEATURE_SIGNALS_SHIFT);
     if (replica_has_deferred(r)) {
         *features |= FEATURE_BACKLOG | FEATURE_BUSY;
     } else if (r->is_busy) {
@@ -127,7 +135,8 @@ void replica_confirm_note(struct replica *r, uint64_t id, unsigned short *featur
     p->confirms = (*features & FEATURE_CONFIRMS) != 0;
     p->is_busy = (*features & FEATURE_BUSY) != 0;
     p->has_backlog = (*features & FEATURE_BACKLOG) != 0;
-    *features &= (unsigned short)~(FEATURE_CONFIRMS | FEATURE_BUSY | FEATURE_BACKLOG);
+    p->signals = *features >> FEATURE_SIGNALS_SHIFT & REPLICA_SIGNALS_MAX;
+    *features &= FEATURE_OF_LIBRAFT;
 }
 
 /* Entries that a member has told its leader of are never cut in that leader's term. After

@@ -47,6 +47,7 @@ struct replica_peer {
     unsigned short capacity;
     bool is_busy;     /* as in replica_set_busy */
     bool has_backlog; /* as replica_has_deferred */
+    unsigned signals; /* as in replica_set_signals */
     bool owes_vote;   /* replica_vote.c: this candidate waits for its reply */
     /* replica_confirm.c */
     bool confirms;           /* it can be asked */
@@ -201,6 +202,7 @@ struct replica {
 
     /* replica_confirm.c: the last rounds */
     uint64_t confirm_asked, confirm_told;
+    unsigned signals;
 
     /* replica_members.c */
     struct raft_change change;                         /* libraft's while it lasts */

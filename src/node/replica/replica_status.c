@@ -117,6 +117,7 @@ static void follower_status(struct replica *r, struct replica_peer_status *out)
         out->backlog_ms =
             p->applied_ms != 0 ? cb_max(replica_now_ms(r) - p->applied_ms, 1) : UINT64_MAX;
     }
+    out->signals = out->silent_ms < AWAY_ELECTIONS * r->config.election_ms ? p->signals : 0;
     out->write_ms = cb_max(p->write_ms[0], p->write_ms[1]);
     out->is_fetching = p->is_behind;
 }
@@ -155,7 +156,6 @@ void replica_status(struct replica *r, struct replica_status *out)
         .snapshot_index = replica_peek(r).snapshot.index,
         .appended = replica_appended(r),
         .installing = replica_peek(r).is_installing,
-        .leads_by_transfer = r->voting.request.disrupt_leader,
         .counters = r->counters,
     };
     struct replica_member members[CB_CLUSTER_NODES_MAX];

@@ -15,15 +15,16 @@ OUTAGE_MAX_S = 20
 class Site:
     """Three hosts with a node and a proxy, and `app` with only the proxy p4. Each proxy has a client with a job."""
 
-    def __init__(self, net):
+    def __init__(self, net, has_app=True):
         self.drop()  # the previous test's rules outlast its switch
         self.hosts, self.app = net.hosts(), net.host(21)
         for host in self.hosts + [self.app]:
             host.shell("ip link set eth0 gso_max_segs 1")  # the switch must see the packets of a real wire
-        self.c = Cluster(net, "stranded", hosts=self.hosts, proxy_hosts=self.hosts + [self.app]).start_all()
+        proxy_hosts = self.hosts + [self.app] * has_app
+        self.c = Cluster(net, "stranded", hosts=self.hosts, proxy_hosts=proxy_hosts).start_all()
         until("a healthy cluster", 30, lambda: self.c.report()["survives"] == 1, every=0.2)
         self.c.tool("transfer-leader", "n1", self.c.via_nodes)
-        self.clients = [self.c.client(i, timeout=60) for i in range(4)]
+        self.clients = [self.c.client(i, timeout=60) for i in range(len(proxy_hosts))]
         self.jobs = []
         for client in self.clients:
             client.put(b"held", ttr=3600)
@@ -133,24 +134,32 @@ def the_leader_restarts_beside_only_that_member(net):
 def a_transfer_makes_that_member_the_leader(net):
     """A stopping leader of an older release makes such a transfer too."""
     s, _, _ = site_with_a_leader_and_that_member(net)
-    s.serve(65, 3)
     s.c.tool("transfer-leader", "n1", "--force", s.c.via_nodes)
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
-def that_member_gets_leadership_back_at_once(net):
-    """It cannot tell this from a fault between all hosts, so it waits a minute."""
-    s, _, _ = site_with_a_leader_and_that_member(net)
-    s.c.tool("transfer-leader", "n1", "--force", s.c.via_nodes)
-    until("another leader", 60 + OUTAGE_MAX_S, lambda: s.c.leader() != "n1", every=1)
-    s.recovers(lambda: s.c.client(3, timeout=60).put(b"job"), kept=())
+def that_firewall_on_the_leader_of_three_hosts(net):
+    """The layout of the installation guide has no proxy but those on the members' hosts."""
+    s = Site(net, has_app=False)
+    s.drop(*all_but_raft_of(s.hosts[0]))
+    s.recovers(lambda: s.clients[1].put(b"job"), kept=(1, 2))
+
+
+def that_firewall_on_a_follower_of_three_hosts(net):
+    s = Site(net, has_app=False)
+    s.drop(*all_but_raft_of(s.hosts[1]))
+    s.serve(30, 0, 2)
+    s.c.kill("n3")
+    s.c.kill("p3")
+    s.serve(300, 0)
+    equal(s.moves(), 0, "the changes of leader")
 
 
 def a_firewall_between_all_members(net):
     s = Site(net)
     s.drop(*(f"ip saddr {host.address} tcp dport 11301" for host in s.hosts))
     s.serve(45, 3)
-    check(s.moves() <= 1, "leadership moves around")
+    equal(s.moves(), 0, "the changes of leader")
 
 
 def a_followers_broken_host_does_not_get_to_lead(net):
@@ -168,7 +177,7 @@ def a_proxy_that_reaches_one_follower(net):
     s = Site(net)
     s.c.kill("p3")
     s.drop(*(f"ip saddr {s.app.address} ip daddr {s.hosts[i].address}" for i in (0, 2)))
-    s.serve(630, 0, 1)  # outlasts the time for which a former leader is passed over
+    s.serve(150, 0, 1)  # outlasts two waits of a successor
     testing.say(f"{s.moves()} changes of leader")
     check(s.moves() <= 1, "leadership moves around")
     s.still_hold_jobs(3)
@@ -177,5 +186,6 @@ def a_proxy_that_reaches_one_follower(net):
 lab.main([a_path_that_drops_large_puts, a_new_firewall, a_path_that_drops_large_replies,
           a_firewall_that_passes_only_raft, a_member_behind_that_firewall_wins_an_election,
           the_leader_restarts_beside_only_that_member, a_transfer_makes_that_member_the_leader,
-          that_member_gets_leadership_back_at_once, a_firewall_between_all_members,
+          that_firewall_on_the_leader_of_three_hosts, that_firewall_on_a_follower_of_three_hosts,
+          a_firewall_between_all_members,
           a_followers_broken_host_does_not_get_to_lead, a_proxy_that_reaches_one_follower])

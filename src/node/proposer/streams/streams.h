@@ -59,6 +59,9 @@ void streams_flush(struct streams *all);
 /* Returns when the next turn is needed, or JSM_NEVER. */
 uint64_t streams_next_ns(struct streams *all);
 
+/* Returns true if bytes have lately arrived on the connection of any stream in the list. */
+bool streams_any_is_live(const struct cb_list *streams);
+
 /* See the functions with these names in proposer.h. */
 void streams_set_session_memory(struct streams *all, uint64_t bytes);
 bool streams_is_overdrawn(const struct streams *all);

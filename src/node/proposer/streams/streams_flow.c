@@ -253,3 +253,15 @@ uint64_t streams_next_ns(struct streams *all)
     b->check_ns = b->check_ns != 0 ? b->check_ns : prop_now_ns(all->ctx) + CHECK_NS;
     return b->check_ns;
 }
+
+bool streams_any_is_live(const struct cb_list *streams)
+{
+    CB_LIST_FOREACH(it, streams)
+    {
+        const struct proposer_stream *st = CB_CONTAINER(it, struct proposer_stream, link);
+        if (st->ctx->env.silent_ns(st->owner) < SESSIONS_SILENT_NS) {
+            return true;
+        }
+    }
+    return false;
+}

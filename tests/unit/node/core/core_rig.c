@@ -117,6 +117,12 @@ static void stream_end(void *owner, enum proposer_end why, const char *text)
     ((struct rig_stream *)owner)->st = NULL;
 }
 
+static uint64_t stream_silent_ns(void *owner)
+{
+    (void)owner;
+    return 0;
+}
+
 static void stream_set_reading(void *owner, bool on)
 {
     (void)owner;
@@ -405,6 +411,7 @@ void core_rig_boot(struct core_rig *r)
         .stream_send = stream_send,
         .stream_can_send = stream_can_send,
         .stream_end = stream_end,
+        .stream_silent_ns = stream_silent_ns,
         .stream_set_reading = stream_set_reading,
         .serving = on_serving,
         .led = on_led,

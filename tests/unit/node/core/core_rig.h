@@ -32,9 +32,10 @@ struct replica {
     uint64_t leader_silent_ms;
     bool waits_for_room, is_over_limit, awaits_successor;
     uint64_t write_delay_ms, last_index, deferred_bytes;
-    uint64_t match[CB_CLUSTER_NODES_MAX];   /* of `members`; 0: not known */
-    uint64_t late_ms[CB_CLUSTER_NODES_MAX]; /* of `members` */
-    enum replica_agreement agreement;       /* with every other member */
+    uint64_t match[CB_CLUSTER_NODES_MAX];      /* of `members`; 0: not known */
+    uint64_t late_ms[CB_CLUSTER_NODES_MAX];    /* of `members` */
+    unsigned signals_of[CB_CLUSTER_NODES_MAX]; /* of `members` */
+    enum replica_agreement agreement;          /* with every other member */
     bool is_disputed, may_have_forked;
     uint64_t fork; /* the first disputed index */
     /* What it was told. */
@@ -42,6 +43,7 @@ struct replica {
     uint64_t log_limit, pinned_limit;
     uint64_t durable;
     bool holds_appends;
+    unsigned signals;
     uint64_t confirms;      /* what replica_confirm gives */
     struct cb_buf proposed; /* the last one */
     unsigned n_proposed;

@@ -46,7 +46,8 @@ void replica_status(struct replica *r, struct replica_status *out)
                                                      .role = r->members[i].role,
                                                      .match_known = r->match[i] != 0,
                                                      .match_index = r->match[i],
-                                                     .late_ms = r->late_ms[i]};
+                                                     .late_ms = r->late_ms[i],
+                                                     .signals = r->signals_of[i]};
     }
 }
 
@@ -140,6 +141,11 @@ uint64_t replica_deferred_bytes(const struct replica *r)
 void replica_apply_deferred(struct replica *r)
 {
     r->deferred_bytes = 0;
+}
+
+void replica_set_signals(struct replica *r, unsigned signals)
+{
+    r->signals = signals;
 }
 
 bool replica_awaits_successor(struct replica *r)

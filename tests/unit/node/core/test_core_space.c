@@ -89,6 +89,22 @@ static void lead(struct core_rig *r)
     assert_true(r->is_serving);
 }
 
+static void signals_decide_if_the_reports_are_outdated(void **state)
+{
+    struct core_rig *r = *state;
+    lead(r);
+    said[1] = said[3] = SILENT;
+    assert_false(is_short_after(r, 15));
+    assert_int_equal(r->replica.signals, HEALTH_HAS_SPACE);
+    r->replica.signals_of[0] = r->replica.signals_of[2] = HEALTH_LACKS_SPACE;
+    assert_true(is_short_after(r, 2));
+    r->replica.signals_of[0] = HEALTH_HAS_SPACE;
+    assert_false(is_short_after(r, 2));
+    said[RIG_SELF] = 0;
+    assert_true(is_short_after(r, 2));
+    assert_int_equal(r->replica.signals, HEALTH_LACKS_SPACE);
+}
+
 static void one_full_disk_changes_nothing(void **state)
 {
     struct core_rig *r = *state;
@@ -316,6 +332,7 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, init, fini)
     const struct CMUnitTest tests[] = {
+        T(signals_decide_if_the_reports_are_outdated),
         T(one_full_disk_changes_nothing),
         T(two_full_disks_refuse_puts_until_one_has_room),
         T(the_leaders_own_disk_counts),

@@ -62,6 +62,18 @@ static void one_that_follows_is_neither(void **state)
     assert_int_equal(status_of(leader).late_ms, 0);
 }
 
+static void signals_reach_the_leader_until_the_follower_is_silent(void **state)
+{
+    (void)state;
+    replica_set_signals(follower->r, REPLICA_SIGNALS_MAX);
+    fake_world_run(c.world, 1000);
+    assert_int_equal(status_of(follower).signals, REPLICA_SIGNALS_MAX);
+    assert_int_equal(status_of(follower).backlog_ms, 0);
+    fake_cut_off(follower->node, true);
+    fake_world_run(c.world, 3000);
+    assert_int_equal(status_of(follower).signals, 0);
+}
+
 static void one_that_is_cut_off_is_silent(void **state)
 {
     (void)state;
@@ -129,6 +141,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(one_that_follows_is_neither),
+        TEST(signals_reach_the_leader_until_the_follower_is_silent),
         TEST(one_that_is_cut_off_is_silent),
         TEST(one_that_stores_nothing_is_late),
         TEST(a_quick_restart_is_noticed),
