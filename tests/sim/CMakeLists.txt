@@ -32,7 +32,7 @@ add_executable(coolbeans-sim
   sim_seen_attempts.c sim_seen_effects.c sim_seen_groups.c sim_seen_puts.c
   sim_answers.c sim_args.c sim_call.c sim_calm.c sim_catch_up.c sim_check.c sim_clock.c sim_conn.c sim_faults.c
   sim_faults_moments.c sim_faults_net.c sim_job_changes.c sim_lasting.c sim_leave.c sim_limits.c sim_main.c sim_members.c
-  sim_flood.c sim_members_moments.c sim_node.c sim_notice.c
+  sim_firewall.c sim_flood.c sim_members_moments.c sim_node.c sim_notice.c
   sim_operator.c sim_options.c sim_policies.c sim_proxy.c sim_reach.c
   sim_reads.c sim_resets.c sim_run.c sim_socket.c sim_space.c
   sim_delivery.c sim_disk.c sim_schedules.c sim_state.c sim_status.c sim_store.c sim_stream.c

@@ -52,6 +52,7 @@ struct sim_call;
 struct sim_calm;
 struct sim_catch_up;
 struct sim_delivery;
+struct sim_firewall;
 struct sim_lasting;
 struct sim_node;
 struct sim_proxy;
@@ -162,6 +163,7 @@ struct sim_proxy {
     uint64_t bytes_per_s;    /* of its link to the nodes; 0: bytes take no time */
     unsigned drops_large_to; /* a bit for each node's id */
     uint64_t host;           /* the id of the node on its host; 0: none */
+    bool is_old;             /* too old to report which members it can use */
     uint64_t back_ns;   /* the end of its last gap: an attach, or a pause of a second or more */
     uint32_t last_left; /* the connection whose client left last */
     uint64_t left_ns, left_before_ns; /* when it left, and when the one before it left */
@@ -217,6 +219,7 @@ struct sim {
     struct sim_calm *calm;
     struct sim_lasting *lasting;   /* NULL unless a degradation stays right now */
     struct sim_catch_up *catch_up; /* NULL unless that phase runs */
+    struct sim_firewall *firewall; /* the same */
     struct sim_apps *apps;
     struct sim_resets *resets; /* NULL without options.has_resets */
     struct cb_map job_changes; /* by job: an operator's change that may still reach the log */
@@ -247,6 +250,12 @@ struct sim {
 static inline bool sim_has(const struct sim *s, enum sim_fault f)
 {
     return (s->options.faults >> f & 1) != 0;
+}
+
+/* Returns true while the fault of a seed with options.has_lasting stays. It is then the only one. */
+static inline bool sim_is_degraded(const struct sim *s)
+{
+    return s->lasting != NULL || s->catch_up != NULL || s->firewall != NULL;
 }
 
 /* ---- sim_run.c ---- */

@@ -12,7 +12,7 @@
 
 /* Two jobs of a key may wait. The worker may hold one more through each proxy, because a proxy that
  * is cut off cannot report that the worker has left. */
-#define POISONED_JOBS_MAX (3 + SIM_PROXIES_MAX)
+#define POISONED_JOBS_MAX (3 + SIM_PROXIES_USUAL)
 
 static struct cb_policy_value *set(struct seen_tube *t, enum cb_policy_key key, uint64_t n)
 {

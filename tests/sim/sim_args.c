@@ -25,6 +25,7 @@ const char sim_args_usage[] =
     "  --resets       every seed resets disks, instead of one in eight\n"
     "  --lasting      every seed has a degradation that stays, instead of one in six\n"
     "  --catch-up     every seed kills members while followers have a backlog\n"
+    "  --firewall     every seed blocks gRPC between some hosts\n"
     "  --early-delete every seed's proxies have that option, instead of one in three\n"
     "  --json FILE    writes what was counted\n"
     "  --digests      prints the digest of each seed\n"
@@ -65,6 +66,7 @@ static const struct {
     {"early-delete", FLAG, AT(has_early_delete)},
     {"lasting", FLAG, AT(has_lasting)},
     {"catch-up", FLAG, AT(has_catch_up)},
+    {"firewall", FLAG, AT(has_firewall)},
     {"resets", FLAG, AT(has_resets)},
     {"history", TEXT, AT(history)},
     {"here", FLAG, AT(is_here)},
@@ -149,7 +151,7 @@ bool sim_args_parse(struct sim_args *a, int argc, char **argv)
             return false;
         }
     }
-    a->has_lasting |= a->has_catch_up;
+    a->has_lasting |= a->has_catch_up || a->has_firewall;
     if (a->has_seed) {
         a->first = a->seed;
         a->count = a->jobs = 1;

@@ -18,7 +18,7 @@ struct sim_args {
     bool is_verbose, is_quiet, is_here, stops_at_first;
     bool has_policies, has_apps;                                     /* in every seed */
     bool has_small_disks, has_small_limits, has_resets, has_members; /* in every seed */
-    bool has_early_delete, has_lasting, has_catch_up;
+    bool has_early_delete, has_lasting, has_catch_up, has_firewall;
     const char *history, *json, *seeds_file;
     bool prints_digests;
 };

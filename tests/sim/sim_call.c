@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/cb_mem.h"
-#include "sim/sim.h"
+#include "sim/sim_firewall.h"
 
 /* Of a node that dies while it holds one nothing more is heard, as of the rest of its memory. */
 struct sim_call {
@@ -180,7 +180,8 @@ void sim_call(struct fake_process *caller, struct sim_node *from, const struct p
                            .holders = 2};
     cb_buf_init(call->request);
     fake_at(caller, k->deadline_ns, on_deadline, let_go, k);
-    if (is_lost(s, from, k->to) || (!sim_node_is_up(k->to) && sim_one_in(s, 2))) {
+    if (sim_firewall_drops_call(from, k->to) || is_lost(s, from, k->to) ||
+        (!sim_node_is_up(k->to) && sim_one_in(s, 2))) {
         let_go(k);
     } else if (!sim_node_is_up(k->to)) {
         send_result(k, "UNAVAILABLE");

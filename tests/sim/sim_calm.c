@@ -7,7 +7,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
-#include "sim/sim.h"
+#include "sim/sim_firewall.h"
 #include "sim/sim_lasting.h"
 
 #define LOOK_NS (20 * CB_NS_PER_MS)
@@ -166,7 +166,8 @@ static uint64_t calm_of(struct sim *s, const struct sim_proxy *p, bool *is_slow)
         return sim_lasting_calm(s, p);
     }
     if (p->engine == NULL || p->process.paused_until_ns > sim_now(s) || net->lost > 0 ||
-        net->late > 0 || net->held > 0 || sim_now(s) < s->calm->not_before_ns) {
+        net->late > 0 || net->held > 0 || sim_now(s) < s->calm->not_before_ns ||
+        sim_firewall_strands(p)) {
         return 0;
     }
     uint32_t nodes = core_of(s, p);

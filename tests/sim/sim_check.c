@@ -8,7 +8,7 @@
 #include "history/history_check.h"
 #include "history/history_file.h"
 #include "node/replica/replica_wire.h"
-#include "sim/sim.h"
+#include "sim/sim_firewall.h"
 
 #define TOLD_MAX 700 /* bytes of a history's violations, without -v */
 
@@ -120,6 +120,7 @@ static void on_send(void *ctx, raft_id from, const struct raft_message *m)
         sim_faults_state_sent(s);
     } else if (m->type == RAFT_TIMEOUT_NOW) {
         s->nodes[from].successor = m->server_id;
+        sim_firewall_check_transfer(&s->nodes[from], &s->nodes[m->server_id]);
         sim_faults_handed_over(&s->nodes[from]);
     } else if (m->type == RAFT_APPEND_ENTRIES) {
         sim_faults_entries_sent(&s->nodes[from], m);

@@ -208,6 +208,8 @@
     X(lasting_blocks, "runs in which proxies stayed unable to use a member")                       \
     X(reach_reports, "reports of proxies that could not use every member")                         \
     X(large_messages_dropped, "messages that a path for small packets has lost")                   \
+    X(firewalls, "runs in which a firewall passed only Raft between some hosts")                   \
+    X(transfers_for_proxies, "transfers of leadership for the proxies that it stranded")           \
     X(lasting_freezes, "runs in which a proxy stayed frozen")                                      \
     X(lasting_failures, "runs in which a member stayed dead, hung, full or partly cut off")        \
     X(verdicts_tested, "members killed because the status allowed it")                             \

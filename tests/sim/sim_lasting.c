@@ -293,12 +293,12 @@ static void block_proxies(struct sim *s)
     sim_at(s, sim_now(s) + BLOCK_NS, on_block_end, s);
 }
 
-/* After a transfer for proxies, the limits on such transfers may rightly delay the next one. */
-static bool has_shunned_member(struct sim *s)
+/* The successor of a transfer for proxies may rightly delay the next one. */
+static bool is_successor_waiting(struct sim *s)
 {
     const struct health_table *t = core_health(sim_leader(s)->core);
     for (size_t i = 0; i < t->n; i++) {
-        if (t->rows[i].shunned_until_ns != 0) {
+        if ((t->rows[i].progress.signals & HEALTH_HANDED_OVER) != 0) {
             return true;
         }
     }
@@ -329,7 +329,7 @@ void sim_lasting_begin(struct sim *s)
     if (s->options.has_freeze) {
         s->counters.lasting_freezes++;
         on_freeze(s);
-    } else if (sim_one_in(s, 3) && !has_shunned_member(s) && has_reporting_follower(s)) {
+    } else if (sim_one_in(s, 3) && !is_successor_waiting(s) && has_reporting_follower(s)) {
         block_proxies(s);
         return;
     } else {

@@ -128,6 +128,8 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
     }
     if (a->has_catch_up || (!a->has_lasting && seed % 10 >= 8)) {
         sim_options_use_catch_up(&o);
+    } else if (a->has_firewall || (!a->has_lasting && seed % 10 >= 6)) {
+        sim_options_use_firewall(&o);
     }
     sim_upgrade_draw(&o);
     reduce(a, &o);

@@ -80,7 +80,7 @@ static void draw_cluster(struct sim_options *o, struct cb_rng *rng)
     uint64_t kind = cb_rng_below(rng, 20);
     o->first = kind <= 1 ? 1 : kind <= 3 ? 5 : 3;
     o->nodes = o->first;
-    o->proxies = (uint32_t)between(rng, 1, SIM_PROXIES_MAX);
+    o->proxies = (uint32_t)between(rng, 1, SIM_PROXIES_USUAL);
     o->clients = (uint32_t)between(rng, 1, 8);
     o->pace = (uint32_t[]){1, 3, 6}[cb_rng_below(rng, 3)];
     draw_snapshots(o, rng);
@@ -147,7 +147,7 @@ void sim_options_use_lasting(struct sim_options *o)
         o->session_timeout_ns = DEFAULT_SESSION_TIMEOUT_NS;
         o->duration_ns /= 3;
         o->left_down = 0;
-        o->proxies = SIM_PROXIES_MAX;
+        o->proxies = SIM_PROXIES_USUAL;
         o->clients = o->clients < LASTING_CLIENTS_MIN ? LASTING_CLIENTS_MIN : o->clients;
         o->has_freeze = o->seed % 10 < 3;
         o->queue_bytes = o->has_freeze ? 2 * CB_KIB : o->queue_bytes;
@@ -162,6 +162,27 @@ void sim_options_use_catch_up(struct sim_options *o)
         o->has_catch_up = true;
         o->changes_max = 8;
         o->log_bytes = CB_RAFT_LOG_BYTES; /* a full log would hold acknowledgements too */
+    }
+}
+
+void sim_options_use_firewall(struct sim_options *o)
+{
+    struct cb_rng rng;
+    cb_rng_init(&rng, ~o->seed);
+    if (!o->has_lasting) {
+        return;
+    }
+    o->has_firewall = true;
+    o->nodes = o->first = cb_rng_chance(&rng, 1, 3) ? 5 : 3;
+    o->proxies = cb_rng_chance(&rng, 1, 2) ? o->nodes : (uint32_t)between(&rng, 1, o->nodes + 1);
+    o->clients = cb_rng_chance(&rng, 1, 4) ? 2 : 0; /* idle proxies report too, and cost less */
+    o->duration_ns /= 5;
+    o->lmdb = false;
+    /* The firewall would block a state transfer. */
+    o->log_bytes = CB_RAFT_LOG_BYTES;
+    for (uint32_t id = 1; id <= SIM_NODES_MAX; id++) {
+        o->snapshots[id].threshold = CB_RAFT_SNAPSHOT_THRESHOLD;
+        o->snapshots[id].trailing = CB_RAFT_SNAPSHOT_TRAILING;
     }
 }
 
@@ -246,7 +267,9 @@ void sim_options_print(const struct sim_options *o)
            : o->has_operator ? "; leases"
                              : "");
     printf("%s", o->has_early_delete ? "; early deletes" : "");
-    if (o->has_lasting) {
+    if (o->has_firewall) {
+        printf("; a firewall");
+    } else if (o->has_lasting) {
         printf("; %s", o->has_catch_up ? "followers catch up" : "a degradation stays");
     }
     if (o->old_level != 0) {

@@ -8,7 +8,9 @@
 #include "node/jsm/jsm.h"
 
 #define SIM_NODES_MAX 7
-#define SIM_PROXIES_MAX 3
+#define SIM_PROXIES_MAX 6
+/* Only a seed with a firewall has more. */
+#define SIM_PROXIES_USUAL 3
 
 /* Fault classes: a seed has some of them, `--without` masks them. X(symbol, name, what) */
 #define SIM_FAULTS(X)                                                                              \
@@ -93,6 +95,7 @@ struct sim_options {
     bool has_lasting;  /* a degradation that stays (sim_lasting.h) */
     bool has_freeze;   /* that is a frozen proxy, so many jobs need a loan of memory */
     bool has_catch_up; /* instead, members fail beside a follower with a backlog (sim_catch_up.c) */
+    bool has_firewall; /* instead, gRPC is blocked between some hosts (sim_firewall.h) */
     bool draws_resets;
     bool has_resets;     /* of disks (sim_resets.c); there are no clients then */
     bool has_apps;       /* applications (sim_app.h) run instead of the random clients */
@@ -107,8 +110,9 @@ void sim_options_use_small_limits(struct sim_options *o);
 void sim_options_use_resets(struct sim_options *o);
 /* Does nothing unless the seed has random clients with a history, and fixed members. */
 void sim_options_use_lasting(struct sim_options *o);
-/* Replaces the lasting degradation, if the seed has one. */
+/* These replace the lasting degradation, if the seed has one. */
 void sim_options_use_catch_up(struct sim_options *o);
+void sim_options_use_firewall(struct sim_options *o);
 void sim_options_use_members(struct sim_options *o);
 void sim_options_print(const struct sim_options *o);
 const char *sim_fault_name(enum sim_fault f);

@@ -11,6 +11,7 @@
 #include "common/sys/cb_log.h"
 #include "proxy/engine/engine_handover.h"
 #include "sim/sim.h"
+#include "sim/sim_firewall.h"
 #include "sim/sim_lasting.h"
 
 #define CONVERGE_NS (120 * CB_NS_PER_S)
@@ -251,7 +252,7 @@ static void must_become_quiet(struct sim *s, uint64_t within_ns, const char *wha
 
 static bool is_mended(struct sim *s)
 {
-    return s->lasting == NULL && s->catch_up == NULL;
+    return !sim_is_degraded(s);
 }
 
 static void run_degraded(struct sim *s)
@@ -262,6 +263,8 @@ static void run_degraded(struct sim *s)
     }
     if (s->options.has_catch_up) {
         sim_catch_up_begin(s);
+    } else if (s->options.has_firewall) {
+        sim_firewall_begin(s);
     } else {
         sim_lasting_begin(s);
     }

@@ -47,14 +47,15 @@ void sim_status_check(struct sim_node *n)
 }
 
 /* No transfer goes to a member that the status reports as unhealthy while it reports a healthy one.
- * A slow disk or an old release excuses that: such a member may have the leader's own problem. */
+ * A slow disk or an old release excuses that: such a member may have the leader's own problem.
+ * Behind a firewall the status shows only the leader's view, so P37 judges the transfer. */
 void sim_status_check_successor(struct sim_node *n)
 {
     const struct roster *roster = &members_identity(n->members)->roster;
     struct members_health health;
     uint64_t successor = n->successor;
     n->successor = 0;
-    if (successor == 0 || n->blind_term == core_view(n->core)->term ||
+    if (successor == 0 || n->sim->firewall != NULL || n->blind_term == core_view(n->core)->term ||
         !members_health(n->members, &health)) {
         return;
     }

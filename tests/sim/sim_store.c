@@ -126,8 +126,8 @@ static void op_commit(struct store *base, struct store_batch *b, const struct st
 {
     struct sim_store *s = of(base);
     struct sim *sim = s->node->sim;
-    bool is_slow = sim_has(sim, SIM_FAULT_SLOW_DISK) && sim->lasting == NULL &&
-                   sim->catch_up == NULL && sim_one_in(sim, 20);
+    bool is_slow =
+        sim_has(sim, SIM_FAULT_SLOW_DISK) && !sim_is_degraded(sim) && sim_one_in(sim, 20);
     b->meta = *meta;
     s->queued_bytes += store_batch_bytes(b);
     cb_list_push_back(&s->queue, &b->link);
