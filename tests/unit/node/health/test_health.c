@@ -131,6 +131,7 @@ static void the_healthiest_member_succeeds(void **state)
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 0);
     assert_int_equal(hand_over(HANDOVER_STOP, 0), 2);
     c->progress.silent_ms = 60000;
+    b->progress.silent_ms = UINT64_MAX;
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 0);
     assert_int_equal(hand_over(HANDOVER_STOP, 0), 3);
 }
