@@ -7,3 +7,5 @@ cb_system_test(old_release long SCRIPT history.py RELEASES 2a020ae0 ARGS an_olde
 cb_system_test(disks long)
 cb_system_test(work e2e)
 cb_system_test(work_output e2e)
+cb_system_test(work_policy e2e)
+cb_system_test(work_streams e2e)

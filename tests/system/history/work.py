@@ -189,6 +189,17 @@ def failures_in_a_row_slow_it_down(options):
         check(times[7] - times[3] > 1.4, f"it did not wait 0.1 + 0.2 + 0.4 + 0.8 s: {times}")
 
 
+def each_failing_job_causes_one_wait(options):
+    with cluster(options, "waits") as (c, client):
+        # With a wait after each try, or with the default limit, a round would take more than two minutes.
+        for n_jobs, flags in (6, ["--tries", 20, "--failure-wait", "1h"]), (80, ["--tries", 1, "--failure-wait", 0]):
+            before = count(client, "buried")
+            for _ in range(n_jobs):
+                client.put(b"x")
+            with working(c, "false", *flags):
+                until(f"buried jobs with {flags}", 60, lambda: count(client, "buried") == before + n_jobs)
+
+
 def a_command_that_cannot_start_uses_no_try(options):
     with cluster(options, "start") as (c, client):
         keep(c, "t", "max-attempts=1", "dead-letter=failed")
@@ -229,7 +240,7 @@ def a_stop_lets_the_job_finish(options):
     with cluster(options, "stops") as (c, client):
         for n, (prefix, number) in enumerate(((prefix, number) for prefix in prefixes for number in stops), 1):
             client.put(b"x")
-            with working(c, WAITS, prefix=prefix) as process:
+            with working(c, WAITS, c.via_nodes, prefix=prefix) as process:  # --nodes starts gRPC's threads
                 starts(c, n)
                 os.kill(process.pid if prefix is defaults else children(process.pid)[0], number)
                 (c.dir / "go").touch()
@@ -275,6 +286,6 @@ def a_prompt_fails(options):
 if __name__ == "__main__":
     testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_stops_a_command_at_its_ttr,
                   it_leaves_no_process, a_failure_ends_its_helpers, background_work_outlives_a_success,
-                  failures_in_a_row_slow_it_down, a_command_that_cannot_start_uses_no_try,
-                  a_job_that_kills_its_worker_is_buried,
+                  failures_in_a_row_slow_it_down, each_failing_job_causes_one_wait,
+                  a_command_that_cannot_start_uses_no_try, a_job_that_kills_its_worker_is_buried,
                   a_stop_lets_the_job_finish, only_a_later_stop_kills, a_command_can_signal, a_prompt_fails])

@@ -1,33 +1,26 @@
 /* coolbeans work: runs a command for each job of a tube. */
 #include <errno.h>
-#include <fcntl.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "ctl/cli/cli.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_resolve.h"
+#include "ctl/client/ctl_rpc.h"
 #include "ctl/cmd/work/work_child.h"
 #include "ctl/cmd/work/work_loop.h"
 #include "ctl/cmd/work/work_output.h"
+#include "ctl/cmd/work/work_policy.h"
 #include "ctl/cmd/work/work_signals.h"
 
 /* Each needs four descriptors, and a process has 1,024 by default. */
 #define PARALLEL_MAX 128
+#define FAILURE_WAIT_MAX_NS (CB_NS_PER_S * 3600 * 24)
 
 struct work_options {
-    uint64_t parallel, tries, timeout_ns;
+    uint64_t parallel, tries, timeout_ns, failure_wait_ns;
 };
-
-/* Output for a closed descriptor would go to the socket that gets its number. */
-static void fill_standard_fds(void)
-{
-    int fd;
-    while ((fd = open("/dev/null", O_RDWR)) >= 0 && fd <= STDERR_FILENO) {
-    }
-    (void)close(fd);
-}
 
 static int run_slots(struct work *w, uint64_t n)
 {
@@ -48,14 +41,24 @@ static int run_slots(struct work *w, uint64_t n)
     return error;
 }
 
-/* A worker that has only an address waits for that server, so that it can start first. */
-static const char *find_address(struct cli *cli)
+/* Runs jobs until the stop. `cluster` may be NULL. Returns an errno if it cannot start. */
+static int serve(const struct cli *cli, struct work *w, const struct ctl_targets *cluster)
 {
-    if (cli->proxy != NULL && cli->nodes == NULL && cli->dir == NULL) {
-        return cli->proxy;
+    const struct work_options *o = cli->options;
+    w->stop_fd = eventfd(0, EFD_CLOEXEC);
+    if (w->stop_fd < 0) {
+        return errno;
     }
-    const struct ctl_targets *targets = ctl_resolve(cli);
-    return targets != NULL ? targets->proxy : NULL;
+    work_signals_init(w->stop_fd);
+    if (!cli_has_flag(cli, "tries") && work_policy_limits_attempts(w, cluster)) {
+        work_output_log("warning: the policy of %s has max-attempts, but work itself buries a job "
+                        "after %" PRIu64 " failures, and moves none to a dead-letter tube; add "
+                        "--tries 0 to leave that to the policy",
+                        w->tube, w->tries);
+    }
+    ctl_rpc_shutdown(); /* its threads would not survive the reaper's fork */
+    int error = work_signals_leave_reaper();
+    return error != 0 ? error : run_slots(w, o->parallel);
 }
 
 static enum cli_exit run(struct cli *cli)
@@ -65,7 +68,8 @@ static enum cli_exit run(struct cli *cli)
                      .argv = cli->operands + 1,
                      .tries = o->tries,
                      .timeout_ns = o->timeout_ns,
-                     .streak_lock = PTHREAD_MUTEX_INITIALIZER};
+                     .streak_lock = PTHREAD_MUTEX_INITIALIZER,
+                     .streak.wait_max_ns = o->failure_wait_ns};
     if (!ctl_text_check_tube(w.tube, &cli->error)) {
         return CLI_USAGE;
     }
@@ -76,15 +80,19 @@ static enum cli_exit run(struct cli *cli)
                           ": it is missing or not executable, or so is its #! interpreter");
         return CLI_FAILED;
     }
-    fill_standard_fds();
-    w.address = find_address(cli);
-    if (w.address == NULL) {
-        return CLI_FAILED;
+    work_output_prepare();
+    /* A worker that has only an address waits for that server, so that it can start first. */
+    const struct ctl_targets *cluster = NULL;
+    w.address = cli->proxy;
+    if (cli->proxy == NULL || cli->nodes != NULL || cli->dir != NULL) {
+        cluster = ctl_resolve(cli);
+        if (cluster == NULL) {
+            return CLI_FAILED;
+        }
+        w.address = cluster->proxy;
     }
     w.ns = cli->ns;
-    w.stop_fd = eventfd(0, EFD_CLOEXEC);
-    int error = w.stop_fd < 0 ? errno : work_signals_init(w.stop_fd);
-    error = error != 0 ? error : run_slots(&w, o->parallel);
+    int error = serve(cli, &w, cluster);
     if (error != 0) {
         cb_buf_printf(&cli->error, "cannot start: %s", strerror(error));
     }
@@ -98,6 +106,9 @@ static const struct cb_option flags[] = {
      .help = "bury a job at its Nth failure; 0 leaves that to the tube's policy"},
     {CLI_OPTION(work_options, timeout_ns, "timeout", DURATION, "TIME"), .max = INT64_MAX,
      .help = "kill a command after TIME, which is a failure (default: no limit)"},
+    {CLI_OPTION(work_options, failure_wait_ns, "failure-wait", DURATION, "TIME"), .def = "2s",
+     .max = FAILURE_WAIT_MAX_NS,
+     .help = "while all jobs fail, wait up to TIME after each; 0 never waits"},
 };
 
 const struct cli_command cmd_work = {

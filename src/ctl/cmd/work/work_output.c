@@ -1,6 +1,7 @@
 #include "ctl/cmd/work/work_output.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
@@ -30,7 +31,7 @@ static pthread_cond_t has_progress = PTHREAD_COND_INITIALIZER;
 static struct stream {
     int fd;
     struct cb_buf unwritten;
-    bool is_file;
+    bool is_file, is_terminal;
     uint64_t n_received, n_written;
     uint64_t n_unsynced;       /* written after those; only its thread uses this */
     uint64_t writing_since_ns; /* 0: it is not in a write */
@@ -84,12 +85,23 @@ static enum work_stream note_write(uint64_t n_written, int error, bool is_final)
     return now;
 }
 
+/* Returns true for a lack of space or memory. A job that waited for any other error to end could
+ * stay reserved for ever. */
+static bool is_temporary(int error)
+{
+    return error == ENOSPC || error == EDQUOT || error == EFBIG || error == ENOBUFS ||
+           error == ENOMEM;
+}
+
 /* Bytes of a file count as written only once they would survive a power cut. A failed sync is not
  * retried, because the kernel may have dropped the pages. Returns the new state. */
 static enum work_stream write_output(struct cb_span *rest, bool is_last)
 {
     size_t len = rest->len;
     int error = write_all(out->fd, rest);
+    if (out->is_terminal && error == EIO) { /* it has hung up, so nobody could read the bytes */
+        return note_write(len, 0, false);
+    }
     uint64_t n = out->n_unsynced += len - rest->len;
     if (out->is_file && error == 0 && !is_last && n < UNSYNCED_MAX) {
         return note_write(0, 0, false);
@@ -98,7 +110,7 @@ static enum work_stream write_output(struct cb_span *rest, bool is_last)
         return note_write(0, errno, true);
     }
     out->n_unsynced = 0;
-    return note_write(n, error, error == EPIPE);
+    return note_write(n, error, error != 0 && !is_temporary(error));
 }
 
 static void write_piece(const struct stream *s, struct cb_span rest, bool is_last)
@@ -146,10 +158,24 @@ static void *run(void *stream)
     return NULL;
 }
 
+void work_output_prepare(void)
+{
+    int null;
+    while ((null = open("/dev/null", O_RDWR)) >= 0 && null <= STDERR_FILENO) {
+    }
+    if ((fcntl(out->fd, F_GETFL) & O_ACCMODE) == O_RDONLY) {
+        (void)dup2(null, out->fd);
+    }
+    (void)close(null);
+    (void)signal(SIGPIPE, SIG_IGN);
+}
+
 int work_output_start(void)
 {
-    struct stat st;
+    struct stat st = {0};
     out->is_file = fstat(out->fd, &st) == 0 && S_ISREG(st.st_mode);
+    /* isatty fails with EIO if the terminal has already hung up. */
+    out->is_terminal = S_ISCHR(st.st_mode) && (isatty(out->fd) || errno == EIO);
     int error = 0;
     for (size_t i = 0; i < 2 && error == 0; i++) {
         pthread_t thread;

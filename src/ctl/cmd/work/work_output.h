@@ -1,7 +1,8 @@
 /* The standard output and standard error of `coolbeans work`. A thread writes each, because a slot
  * that waited for the reader would stop touching its job. A slow reader slows the commands down.
- * Standard output can be a job's result, so a failed write is retried. Standard error is a log: it
- * is dropped if it fails or its reader is blocked, so that no job fails for it.
+ * Standard output can be a job's result, so a write that lacks space is retried, and other errors
+ * close the stream. Standard error is a log: it is dropped if it fails or its reader is blocked, so
+ * that no job fails for it.
  *
  * Owns:     the threads and their buffers, until the process exits.
  * Threads:  any, after work_output_start. */
@@ -12,6 +13,9 @@
 #include "common/base/cb_span.h"
 #include "ctl/cmd/work/work_slot.h"
 
+/* Puts /dev/null in place of a closed standard descriptor, whose number a socket would get, and of
+ * a standard output that is not open for writing. Ignores SIGPIPE. Call it first. */
+void work_output_prepare(void);
 /* Starts the threads. Returns an errno. */
 CB_MUST_USE int work_output_start(void);
 /* Queues bytes for STDOUT_FILENO or STDERR_FILENO. It never waits. Returns the stream's offset

@@ -14,6 +14,7 @@
 #define REPEAT_NS CB_NS_PER_S
 
 static int stop_fd = -1;
+static sigset_t stops;
 
 static void on_signal(int number)
 {
@@ -30,10 +31,12 @@ static void on_signal(int number)
     errno = saved;
 }
 
-/* Process 1 of a container inherits every orphan. It stays behind to reap them, and passes on
- * stops. */
-static int leave_reaper(sigset_t handled)
+int work_signals_leave_reaper(void)
 {
+    if (getpid() != 1) {
+        return 0;
+    }
+    sigset_t handled = stops;
     sigset_t before;
     CB_ASSERT(sigaddset(&handled, SIGCHLD) == 0 && sigprocmask(SIG_BLOCK, &handled, &before) == 0);
     pid_t worker = fork();
@@ -56,11 +59,10 @@ static int leave_reaper(sigset_t handled)
     }
 }
 
-int work_signals_init(int fd)
+void work_signals_init(int fd)
 {
     static const int numbers[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
     const struct sigaction action = {.sa_handler = on_signal};
-    sigset_t stops;
     stop_fd = fd;
     CB_ASSERT(sigemptyset(&stops) == 0);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
@@ -72,7 +74,5 @@ int work_signals_init(int fd)
         }
     }
     CB_ASSERT(sigprocmask(SIG_UNBLOCK, &stops, NULL) == 0);
-    (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGCHLD, SIG_DFL); /* an inherited SIG_IGN would discard the exit statuses */
-    return getpid() == 1 ? leave_reaper(stops) : 0;
 }

@@ -9,6 +9,8 @@
 /* A stop waits this long for a new reserve. To close on its reply would count against the job. */
 #define LAST_RESERVE_NS (500 * CB_NS_PER_MS)
 #define TOUCHES_PER_TTR 3
+/* Limits the time between touches, since only a touch reveals that a job was cancelled. */
+#define TOUCH_GAP_MAX_NS (10 * CB_NS_PER_S)
 /* Limits the time between SIGTERM and SIGKILL. */
 #define GRACE_NS (2 * CB_NS_PER_S)
 /* SIGKILL is due this long before the TTR expires, since it takes time to send. */
@@ -201,6 +203,10 @@ when_due(struct work_slot *s, uint64_t due_ns, enum work_action action, uint64_t
 
 static uint64_t reply_limit_ns(const struct work_slot *s)
 {
+    /* A close frees the job for other workers, so a long job waits longer for a stalled server. */
+    if (s->request == WORK_TOUCH && s->job.phase == WORK_RUNNING) {
+        return WORK_REPLY_S * CB_NS_PER_S + s->job.stats.ttr_ns / TOUCHES_PER_TTR;
+    }
     if (s->request != WORK_RESERVE) {
         return WORK_REPLY_S * CB_NS_PER_S;
     }
@@ -226,7 +232,8 @@ static enum work_action next_while_held(struct work_slot *s, uint64_t now_ns)
         return now_ns < j->touched_ns + j->stats.ttr_ns / 2 ? WORK_START : WORK_TOUCH;
     }
     if (j->phase == WORK_RUNNING || (j->outcome == WORK_DELETE && s->output.is_unwritten)) {
-        return when_due(s, j->touched_ns + j->stats.ttr_ns / TOUCHES_PER_TTR, WORK_TOUCH, now_ns);
+        uint64_t gap_ns = cb_min(j->stats.ttr_ns / TOUCHES_PER_TTR, TOUCH_GAP_MAX_NS);
+        return when_due(s, j->touched_ns + gap_ns, WORK_TOUCH, now_ns);
     }
     if (j->outcome == WORK_RELEASE && is_last_try(s->tries, &j->stats)) {
         j->outcome = WORK_BURY;

@@ -4,30 +4,34 @@
 #include "common/base/cb_math.h"
 
 #define WAIT_MIN_NS (100 * CB_NS_PER_MS)
-#define WAIT_MAX_NS (2 * CB_NS_PER_S)
 
-static void add_job(struct work_streak *s, uint64_t id)
+/* Remembers the job, and returns true if it is new. A kick or a redrive makes it new again, or a
+ * broken host would bury all redriven jobs without a wait. */
+static bool add_job(struct work_streak *s, struct work_streak_job job)
 {
-    for (unsigned i = 0; i < s->n_ids; i++) {
-        if (s->ids[i] == id) {
-            return;
+    for (uint64_t i = 0; i < cb_min(s->n_jobs, WORK_STREAK_MEMORY); i++) {
+        if (s->jobs[i].id == job.id) {
+            bool is_kicked = s->jobs[i].kicks != job.kicks;
+            s->jobs[i] = job;
+            return is_kicked;
         }
     }
-    s->ids[s->n_ids++] = id;
+    s->jobs[s->n_jobs++ % WORK_STREAK_MEMORY] = job;
+    return true;
 }
 
-bool work_streak_on_failure(struct work_streak *s, uint64_t id, uint64_t now_ns)
+bool work_streak_on_failure(struct work_streak *s, struct work_streak_job job, uint64_t now_ns)
 {
-    if (s->n_ids < WORK_STREAK_JOBS) {
-        add_job(s, id);
+    if (!add_job(s, job) || s->n_jobs <= WORK_STREAK_JOBS) {
         return false;
     }
-    s->wait_ns = cb_clamp(2 * s->wait_ns, WAIT_MIN_NS, WAIT_MAX_NS);
+    bool is_first = s->wait_ns == 0;
+    s->wait_ns = cb_min(cb_max(2 * s->wait_ns, WAIT_MIN_NS), s->wait_max_ns);
     s->resume_ns = now_ns + s->wait_ns;
-    return s->wait_ns == WAIT_MIN_NS;
+    return is_first && s->wait_ns > 0;
 }
 
 void work_streak_on_success(struct work_streak *s)
 {
-    *s = (struct work_streak){0};
+    s->n_jobs = s->wait_ns = s->resume_ns = 0;
 }

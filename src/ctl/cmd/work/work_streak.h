@@ -11,17 +11,25 @@
 
 /* The waits begin once this many different jobs have failed, so one bad job delays no other. */
 #define WORK_STREAK_JOBS 3
+/* Limits the remembered jobs. A job that fails again after this many others causes another wait. */
+#define WORK_STREAK_MEMORY 4096
 
-/* The failures since the last success. Zero it first. */
+struct work_streak_job {
+    uint64_t id, kicks;
+};
+
+/* The failures since the last success. Set the first field, and zero the others. */
 struct work_streak {
-    uint64_t ids[WORK_STREAK_JOBS];
-    unsigned n_ids;
+    uint64_t wait_max_ns;
+    struct work_streak_job jobs[WORK_STREAK_MEMORY]; /* a ring */
+    uint64_t n_jobs;
     uint64_t wait_ns;
     uint64_t resume_ns; /* no slot reserves before this time */
 };
 
-/* Returns true if this failure causes the streak's first wait. */
-bool work_streak_on_failure(struct work_streak *s, uint64_t id, uint64_t now_ns);
+/* Starts a wait, unless the job has failed before in this streak and was not kicked since. Returns
+ * true if that is the streak's first wait. */
+bool work_streak_on_failure(struct work_streak *s, struct work_streak_job job, uint64_t now_ns);
 void work_streak_on_success(struct work_streak *s);
 
 #endif

@@ -13,6 +13,7 @@
 
 #define SEQUENCES 100000
 #define STEPS 120
+#define STREAK_IDS 16
 #define NEVER UINT64_MAX
 #define MS CB_NS_PER_MS
 #define S CB_NS_PER_S
@@ -54,7 +55,7 @@ struct command {
 
 /* Since the last success: */
 struct failures {
-    unsigned jobs; /* one bit for each id */
+    unsigned jobs, unkicked; /* one bit for each id; `unkicked` since its last failure */
     uint64_t n_waits, until_ns;
 };
 
@@ -69,7 +70,8 @@ struct world {
     struct work_output output;
     uint64_t output_ns; /* its next change */
     bool has_given_up;
-    struct work_streak streak;
+    struct work_streak *streak;
+    uint64_t wait_max_ns, kicks[STREAK_IDS];
     struct failures failures;
     bool has_job;
     /* What the slot was told about its current job: */
@@ -327,7 +329,8 @@ static void check_output(const struct world *w, enum work_action action, bool is
         check(w, w->job.state == OURS, "kept-for-reader");
     }
     if (action == WORK_TOUCH && w->has_success && w->request.is_touch) {
-        check(w, w->now_ns >= w->request.sent_ns + ttr_ns(w) / 4, "touches-are-paced");
+        check(w, w->now_ns >= w->request.sent_ns + cb_min(ttr_ns(w) / 4, 9 * S),
+              "touches-are-paced");
     }
 }
 
@@ -335,21 +338,44 @@ static void check_output(const struct world *w, enum work_action action, bool is
 
 static void count_outcome(struct world *w, bool is_success)
 {
-    static const uint64_t waits_ms[] = {100, 200, 400, 800, 1600, 2000};
+    static const uint64_t waits_ms[] = {100, 200, 400, 800, 1600, 3200, 6400};
     struct failures *f = &w->failures;
     if (is_success) {
         *f = (struct failures){0};
-        work_streak_on_success(&w->streak);
+        work_streak_on_success(w->streak);
         return;
     }
-    uint64_t id = w->profile == STREAKS ? below(w, 1 + w->seed % 8) : 0;
-    if (__builtin_popcount(f->jobs) >= 3) {
-        f->until_ns = w->now_ns + waits_ms[cb_min(f->n_waits++, 5)] * MS;
+    uint64_t id = w->profile == STREAKS ? below(w, 1 + w->seed % STREAK_IDS) : 0;
+    if (below(w, 8) == 0) {
+        w->kicks[id]++;
+        f->unkicked &= ~(1U << id);
     }
     f->jobs |= 1U << id;
-    bool is_logged = work_streak_on_failure(&w->streak, id, w->now_ns);
-    check(w, !is_logged || f->n_waits > 0, "no-needless-wait");
-    check(w, is_logged == (f->n_waits == 1), "streak-logged-once");
+    bool waits = (f->unkicked >> id & 1) == 0 && __builtin_popcount(f->jobs) > 3;
+    f->unkicked |= 1U << id;
+    if (waits) {
+        f->until_ns = w->now_ns + cb_min(waits_ms[cb_min(f->n_waits++, 6)] * MS, w->wait_max_ns);
+    }
+    const struct work_streak_job job = {id, w->kicks[id]};
+    bool is_logged = work_streak_on_failure(w->streak, job, w->now_ns);
+    check(w, w->streak->resume_ns <= f->until_ns, "no-needless-wait");
+    check(w, w->streak->resume_ns >= f->until_ns, "waits-after-failures");
+    check(w, is_logged == (waits && f->n_waits == 1 && w->wait_max_ns > 0), "streak-logged-once");
+}
+
+/* A streak that is longer than its memory still recognizes its latest jobs. */
+static void check_long_streak(void)
+{
+    static struct work_streak streak = {.wait_max_ns = S};
+    struct world w = {0};
+    for (uint64_t id = 1; id < UINT64_C(3) * WORK_STREAK_MEMORY; id++) {
+        (void)work_streak_on_failure(&streak, (struct work_streak_job){.id = id}, w.now_ns += S);
+        uint64_t resume_ns = streak.resume_ns;
+        check(&w, id <= 3 || resume_ns > w.now_ns, "waits-after-failures");
+        const struct work_streak_job oldest = {.id = 1 + cb_excess(id, WORK_STREAK_MEMORY)};
+        (void)work_streak_on_failure(&streak, oldest, w.now_ns += S);
+        check(&w, streak.resume_ns == resume_ns, "no-needless-wait");
+    }
 }
 
 static void check_pace(const struct world *w, enum work_action action)
@@ -413,6 +439,19 @@ static void update_deadline(struct world *w)
     check(w, w->knows_loss || d.term_ns >= cb_min(end_ns - grace_ns - EARLY_NS, timeout_at_ns(w)),
           w->output.is_stalled ? "stall-pauses-timeout" : "survives-outage");
     w->command.deadline = d;
+}
+
+/* Only a touch reveals a cancelled job. Its late reply must not cost a long job its reservation. */
+static void check_touches(const struct world *w, enum work_action action)
+{
+    if (!w->command.is_running || w->is_detached || w->knows_loss) {
+        return;
+    }
+    if (action == WORK_WAIT && w->request.action == WORK_WAIT) {
+        check(w, w->slot.wake_ns <= w->confirmed_ns + 10 * S, "notices-cancellation");
+    } else if (action == WORK_CLOSE && w->request.is_touch) {
+        check(w, w->now_ns >= w->confirmed_ns + ttr_ns(w) / 3 + 60 * S, "survives-stall");
+    }
 }
 
 static void terminate(struct world *w)
@@ -493,7 +532,7 @@ static void run_slot(struct world *w)
 {
     for (;;) {
         bool is_stopping = w->slot.is_stopping;
-        w->slot.resume_ns = w->streak.resume_ns;
+        w->slot.resume_ns = w->streak->resume_ns;
         report_output(w);
         if (w->command.is_running && !w->command.is_terminated) {
             update_deadline(w);
@@ -501,6 +540,7 @@ static void run_slot(struct world *w)
         enum work_action action = work_slot_next(&w->slot, w->now_ns);
         check_output(w, action, is_stopping);
         check_pace(w, action);
+        check_touches(w, action);
         if (action == WORK_WAIT) {
             return;
         }
@@ -567,8 +607,13 @@ static void step(struct world *w)
 static void run_sequence(uint64_t seed)
 {
     static const uint64_t ttrs_s[] = {1, 2, 4, 10, 60, 600};
-    struct world w = {.seed = seed, .now_ns = S};
+    static const uint64_t longest_waits_ms[] = {0, 50, 100, 2000, 2000, 5000};
+    static struct work_streak streak; /* too large to zero for each sequence */
+    struct world w = {.seed = seed, .now_ns = S, .streak = &streak};
     cb_rng_init(&w.rng, seed);
+    work_streak_on_success(&streak);
+    streak.wait_max_ns = w.wait_max_ns =
+        longest_waits_ms[below(&w, sizeof(longest_waits_ms) / sizeof(longest_waits_ms[0]))] * MS;
     w.profile = (enum profile)cb_min(below(&w, 10), CHAOS);
     w.job.counters.ttr_ns = ttrs_s[below(&w, sizeof(ttrs_s) / sizeof(ttrs_s[0]))] * S;
     w.tries = below(&w, 5);
@@ -594,6 +639,7 @@ int main(int argc, char **argv)
     for (uint64_t i = 0; i < SEQUENCES; i++) {
         run_sequence(first + i);
     }
+    check_long_streak();
     printf("%d sequences keep the rules\n", SEQUENCES);
     return 0;
 }

@@ -1,0 +1,16 @@
+/* Reads the policy of the tube of `coolbeans work`, for a warning at the start. Only the nodes have
+ * the policies, and a worker needs no access to them, so every failure is silent.
+ *
+ * Owns:     nothing.
+ * Threads:  one; it blocks, for about a second if a server does not reply. */
+#ifndef CB_CTL_CMD_WORK_WORK_POLICY_H
+#define CB_CTL_CMD_WORK_WORK_POLICY_H
+
+#include "ctl/client/ctl_targets.h"
+#include "ctl/cmd/work/work_loop.h"
+
+/* Returns true if the policy can be read, and its max-attempts counts the releases of `work`. If
+ * `cluster` is NULL, the worker's proxy names the nodes. */
+bool work_policy_limits_attempts(const struct work *w, const struct ctl_targets *cluster);
+
+#endif
