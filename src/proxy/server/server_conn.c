@@ -185,8 +185,7 @@ void server_conn_accept(struct server_listener *l)
     if (!l->is_unix) {
         /* Only a hint each: a socket that is already dead refuses them, and its read says so. */
         (void)uv_tcp_nodelay(&c->h.tcp, 1);
-        (void)uv_tcp_keepalive(&c->h.tcp, 1, CB_TCP_SILENCE_S);
-        cb_tcp_probe_often(server_handle_fd(&c->h));
+        cb_tcp_enable_probes(server_handle_fd(&c->h));
     }
     if (s->adopt != NULL && (c = through_relay(c)) == NULL) {
         server_refused(s);

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""A proxy closes the clients of a vanished host after about a minute, and keeps live clients that do not read."""
+"""A proxy closes the clients of a vanished host after about a minute. It keeps clients through a short outage,
+whenever that begins, and live clients that do not read."""
 
+import itertools
 import ssl
 import subprocess
 import time
@@ -9,10 +11,18 @@ from cbtest import lab
 from cbtest.beanstalk import Client
 from cbtest.ports import free_address
 from cbtest.service import services
-from cbtest.testing import check, equal, say, until
+from cbtest.testing import equal, say, until
 
 PLAIN, SECURE, MIGRATING = (f"{lab.SUBNET}1:{port}" for port in (11300, 11310, 11320))
 LARGE = bytes(4 << 20)  # more than the buffers of both kernels
+OUTAGE_S = 25
+CLOSED_S = 80  # the promise is 75 s; the rest is for a loaded host
+# The time for which a worker has waited when the outage begins. The first is just before a keepalive probe.
+IDLE_S = 49.5, 5, 0.5
+# When a job is sent to it, in seconds after that. A "full" worker has had a large one for long, and does not read.
+SENT_S = {"gone": ("never", "full", 0, 30, 54, 63), "dropped": ("never", "full", 0, 12, 24), "unplugged": ("never", 0, 12),
+          "live": ("full",)}
+DROP = "nft 'add table inet outage; add chain inet outage in { type filter hook input priority 0; policy drop; }'"
 
 
 def listen_everywhere(proxy):
@@ -29,50 +39,91 @@ def listen_everywhere(proxy):
     return ssl.create_default_context(cafile=pem)
 
 
-def only_vanished_clients_are_closed(net):
-    hosts, workers, jobs = {"gone": net.host(11), "live": net.host(12), "back": net.host(13)}, {}, {}
-    with services(net) as (_, proxy):
-        tls = listen_everywhere(proxy)
-        for kind, address in ("restored", PLAIN), ("plain", PLAIN), ("tls", SECURE), ("relayed", MIGRATING):
-            for host, window in ("gone", "open"), ("gone", "full"), ("live", "full"), ("back", "open"):
+class Worker:
+    """Holds one job, which becomes ready when the proxy closes the connection."""
+
+    def __init__(self, producer, client, host, kind, idle_s, sent_s):
+        self.client, self.host, self.kind, self.idle_s, self.sent_s = client, host, kind, idle_s, sent_s
+        self.tube, self.second = f"{host}-{kind}-{idle_s}-{sent_s}", None
+        self.first = self.put(producer, b"first")
+        client.watch_only([self.tube])
+        client.reserve(10)
+
+    def put(self, producer, body):
+        producer.use(self.tube)
+        return producer.put(body, ttr=3600)
+
+
+def connect_workers(net, proxy):
+    tls, workers = listen_everywhere(proxy), []
+    hosts, producer = {name: net.host(11 + i) for i, name in enumerate(SENT_S)}, Client(PLAIN, 120)
+    for kind, address in ("restored", PLAIN), ("plain", PLAIN), ("stalled", PLAIN), ("tls", SECURE), ("relayed", MIGRATING):
+        for host, idle_s in itertools.product(hosts, IDLE_S):
+            for sent_s in SENT_S[host]:
+                if (sent_s == "full" and idle_s != IDLE_S[0]) or (kind == "stalled" and sent_s != "never"):
+                    continue
                 with hosts[host].network():
-                    worker = workers[tube := f"{host}-{kind}-{window}"] = Client(address, 120)
+                    client = Client(address, 120)
                 if kind == "tls":
-                    worker.sock = tls.wrap_socket(worker.sock, server_hostname="queue")
-                worker.watch_only([tube])
-                worker.send(b"reserve\r\n")
-            if kind == "restored":
-                proxy.restart()
-        producer = Client(PLAIN)
+                    client.sock = tls.wrap_socket(client.sock, server_hostname="queue")
+                workers.append(Worker(producer, client, host, kind, idle_s, sent_s))
+        if kind == "restored":
+            proxy.restart()
+    return hosts, producer, workers
 
-        def reserved():
-            return {tube for tube, job in jobs.items() if producer.stats_job(job)["state"] == "reserved"}
 
-        def send(window, body):
-            for tube in (tube for tube in workers if tube.endswith(window)):
-                producer.use(tube)
-                jobs[tube] = producer.put(body, ttr=3600)
-            until("the jobs are reserved", 30, lambda: reserved() == set(jobs))
+def only_vanished_clients_are_closed(net):
+    with services(net) as (_, proxy):
+        hosts, producer, workers = connect_workers(net, proxy)
+        began, closed_s = time.monotonic() + IDLE_S[0], {}
 
-        send("full", LARGE)
-        until("zero windows", 30, lambda: subprocess.check_output(["ss", "-tno"], text=True).count("persist") == 8)
-        hosts["gone"].cut()
-        hosts["back"].cut()
-        began = time.monotonic()
-        send("open", b"small")
-        time.sleep(10)  # the length of the outage
-        hosts["back"].mend()
-        equal(reserved(), set(jobs), "reserved jobs after a short outage")
+        def wait(idle_s):
+            for w in (w for w in workers if w.idle_s == idle_s):
+                # The proxy stops reading from a client that has too many commands pending.
+                w.client.send(b"reserve\r\n" + b"list-tube-used\r\n" * (3000 if w.kind == "stalled" else 0))
 
-        kept = {tube for tube in jobs if not tube.startswith("gone")}
-        until("the vanished workers lose their jobs", 90, lambda: reserved() <= kept, every=1)
-        say(f"the last job was ready after {time.monotonic() - began:.0f} s")
-        time.sleep(10)  # the live clients have now read nothing for longer than the limit
-        for tube in kept:
-            check(workers[tube].job_reply("RESERVED", ())[0] == jobs[tube], f"{tube} has another job")
-            workers[tube].delete(jobs[tube])
-        for tube in "gone-plain-open", "gone-restored-open", "gone-tls-open":
-            equal(int(producer.stats_job(jobs[tube])["reserves"]), 0, f"attempts of the undelivered job in {tube}")
+        def send(sent_s, body=b"second"):
+            for w in (w for w in workers if w.sent_s == sent_s and w.tube not in closed_s):
+                w.second = w.put(producer, body)
+
+        def fill_windows():
+            send("full", LARGE)
+            until("zero windows", 40, lambda: subprocess.check_output(["ss", "-tno"], text=True).count("persist") ==
+                  sum(w.sent_s == "full" for w in workers))
+
+        def cut():
+            hosts["dropped"].shell(DROP)  # without ICMP errors, which would undo the retransmissions' backoff
+            hosts["unplugged"].cut()
+            hosts["gone"].cut()
+
+        def mend():
+            hosts["dropped"].shell("nft delete table inet outage")
+            hosts["unplugged"].mend()
+
+        def note_closed():
+            for w in (w for w in workers if w.tube not in closed_s):
+                if producer.stats_job(w.first)["state"] != "reserved":
+                    closed_s[w.tube] = time.monotonic() - began
+
+        steps = [(-idle_s, wait, idle_s) for idle_s in IDLE_S] + [(-IDLE_S[0], fill_windows), (0, cut), (OUTAGE_S, mend)]
+        steps += [(s, send, s) for s in set(itertools.chain(*SENT_S.values())) - {"never", "full"}]
+        steps += [(s, note_closed) for s in range(50, CLOSED_S + 1)]
+        for at_s, step, *arguments in sorted(steps, key=lambda step: step[0]):
+            time.sleep(max(0, began + at_s - time.monotonic()))
+            step(*arguments)
+
+        gone = {w.tube for w in workers if w.host == "gone"}
+        equal(sorted(closed_s.keys() - gone), [], "live workers that were closed")
+        equal(sorted(gone - closed_s.keys()), [], "vanished workers that are still connected")
+        say(f"{len(gone)} of {len(workers)} workers were closed, after {min(closed_s.values()):.0f} to {max(closed_s.values()):.0f} s")
+        send("never")
+        for w in workers:
+            if w.host != "gone":
+                equal(w.client.job_reply("RESERVED", ())[0], w.second, f"the job of {w.tube}")
+                if w.kind != "stalled":
+                    w.client.delete(w.second)
+            elif w.sent_s == 0 and w.kind != "relayed":
+                equal(int(producer.stats_job(w.second)["reserves"]), 0, f"attempts of the undelivered job in {w.tube}")
 
 
 lab.main([only_vanished_clients_are_closed])
