@@ -130,10 +130,18 @@ void identity_prepare(struct identity *me, uint64_t founding)
 
 void identity_set_cluster(struct identity *me, uint64_t cluster)
 {
-    if (me->cluster != cluster) {
+    if (me->cluster != cluster || me->is_cluster_assumed) {
         me->config.set_owner(me->config.data, cluster);
         me->cluster = cluster;
+        me->is_cluster_assumed = false;
     }
+}
+
+void identity_assume_cluster(struct identity *me, uint64_t cluster)
+{
+    CB_ASSERT(me->phase == IDENTITY_JOINING && me->cluster == 0);
+    me->cluster = cluster;
+    me->is_cluster_assumed = true;
 }
 
 void identity_set_roster(struct identity *me, const struct roster *roster)

@@ -45,11 +45,12 @@ struct identity {
     struct identity_config config;
     enum identity_phase phase;
     uint64_t id;
-    uint64_t cluster;     /* 0: not known yet */
-    uint64_t founding;    /* while PREPARED: what `cluster` is to be */
-    struct roster roster; /* has this node, unless that is JOINING: then it is empty */
-    bool is_roster_noted; /* or that was tried on a full disk */
-    bool is_condemned;    /* when it was loaded */
+    uint64_t cluster;        /* 0: not known yet */
+    uint64_t founding;       /* while PREPARED: what `cluster` is to be */
+    struct roster roster;    /* has this node, unless that is JOINING: then it is empty */
+    bool is_roster_noted;    /* or that was tried on a full disk */
+    bool is_cluster_assumed; /* see identity_assume_cluster */
+    bool is_condemned;       /* when it was loaded */
 };
 
 /* An id from random bits: larger than any of a first list, and exact as a number in JSON. */
@@ -65,6 +66,8 @@ void identity_become_joiner(struct identity *me);
 /* All first members were seen, and this is what the cluster is to be. */
 void identity_prepare(struct identity *me, uint64_t founding);
 void identity_set_cluster(struct identity *me, uint64_t cluster);
+/* Sets a joiner's cluster only in memory, because 'coolbeans serve' binds its proxy to a stored one. */
+void identity_assume_cluster(struct identity *me, uint64_t cluster);
 /* On a full disk the older note stays: the log and the other members know as well. */
 void identity_set_roster(struct identity *me, const struct roster *roster);
 /* The state in this directory is wrong: every later start ends with that sentence. */

@@ -199,29 +199,39 @@ static bool roster_of(const struct wire_place *places, uint32_t n, struct roster
 static void
 choose_cluster(struct members_first *f, size_t at, struct identity *me, uint64_t cluster)
 {
-    if (me->cluster == 0 || (f->found_at == at && me->cluster != cluster)) {
+    if (me->cluster == 0 || me->is_cluster_assumed ||
+        (f->found_at == at && me->cluster != cluster)) {
         cb_log(CB_LOG_INFO, "join.found", "cluster=%016" PRIx64, cluster);
         identity_set_cluster(me, cluster);
         f->found_at = at;
+        f->callers.n = 0;
     }
 }
 
-static bool has_joined(struct members_first *f, size_t at, const struct members_view *v)
+/* Joins the cluster of `p` and returns true, if that member lists this node's id. */
+static bool has_joined(struct identity *me, const struct peer *p)
 {
-    const struct peer *p = peers_get(v->peers, f->join[at]);
     struct roster roster;
-    if (!is_of_a_cluster(p)) {
+    if (!is_of_a_cluster(p) || !roster_of(p->said.members, p->said.n_members, &roster) ||
+        roster_find(&roster, me->id) == NULL) {
         return false;
     }
-    choose_cluster(f, at, v->me, p->said.who.cluster);
-    if (!roster_of(p->said.members, p->said.n_members, &roster) ||
-        roster_find(&roster, v->me->id) == NULL) {
-        return false;
-    }
-    identity_set_cluster(v->me, p->said.who.cluster);
-    identity_set_roster(v->me, &roster);
-    identity_set_phase(v->me, IDENTITY_JOINED);
+    identity_set_cluster(me, p->said.who.cluster);
+    identity_set_roster(me, &roster);
+    identity_set_phase(me, IDENTITY_JOINED);
     return true;
+}
+
+/* Returns false for this node's own entry, and for a member that --join has too. */
+static bool
+is_polled(const struct members_first *f, const struct identity *me, const struct roster_member *m)
+{
+    for (size_t i = 0; i < f->n_join; i++) {
+        if (strcmp(f->join[i], m->grpc) == 0) {
+            return false;
+        }
+    }
+    return strcmp(m->name, me->config.name) != 0;
 }
 
 static void log_joining(const struct identity *me, const char *address, const struct peer *p)
@@ -253,21 +263,74 @@ static void log_joining(const struct identity *me, const char *address, const st
 
 /* --cluster may list only founders that have all lost their data. They must not start a second
  * cluster beside the members that were added later. */
+static void founder_asked(struct members_first *f,
+                          const struct members_view *v,
+                          const struct roster *theirs,
+                          const struct roster_member *asker)
+{
+    const struct identity *me = v->me;
+    const struct roster_member *self = roster_find_name(theirs, me->config.name);
+    if (roster_find_name(&me->roster, asker->name) == NULL && self != NULL &&
+        strcmp(self->grpc, roster_grpc_of(&me->roster, me->id)) == 0) {
+        join_instead(f, v, theirs, asker->name);
+    }
+}
+
+static bool has_tried_all(const struct members_first *f, const struct members_view *v)
+{
+    for (size_t i = 0; i < f->n_join; i++) {
+        if (peers_get(v->peers, f->join[i]) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The hosts of --join may all have been retired, but the members still call a lost member's
+ * address. So does a cluster that this host has left, which is why --join takes precedence
+ * (choose_cluster). Either way, only an operator adds this node. */
+static void joiner_asked(struct members_first *f,
+                         const struct members_view *v,
+                         const struct roster *theirs,
+                         uint64_t cluster)
+{
+    struct identity *me = v->me;
+    if (me->cluster == 0 && has_tried_all(f, v) &&
+        roster_find_name(theirs, me->config.name) != NULL) {
+        cb_log(CB_LOG_INFO, "join.found",
+               "cluster=%016" PRIx64 " reason=\"no member replies at --join, and this cluster "
+               "lists the name of this node\"",
+               cluster);
+        identity_assume_cluster(me, cluster);
+    }
+    if (me->cluster == cluster) {
+        f->callers = *theirs;
+    }
+}
+
 void members_first_asked(struct members_first *f,
                          const struct members_view *v,
                          const struct wire_exchange_request *q)
 {
-    const struct identity *me = v->me;
+    enum identity_phase phase = v->me->phase;
     struct roster theirs;
-    if (me->phase != IDENTITY_EMPTY || q->who.cluster == 0 || q->who.is_starting ||
-        !roster_of(q->members, q->n_members, &theirs)) {
+    if ((phase != IDENTITY_EMPTY && phase != IDENTITY_JOINING) || q->who.cluster == 0 ||
+        q->who.is_starting || !roster_of(q->members, q->n_members, &theirs)) {
         return;
     }
     const struct roster_member *asker = roster_find(&theirs, q->who.id);
-    const struct roster_member *self = roster_find_name(&theirs, me->config.name);
-    if (asker != NULL && roster_find_name(&me->roster, asker->name) == NULL && self != NULL &&
-        strcmp(self->grpc, roster_grpc_of(&me->roster, me->id)) == 0) {
-        join_instead(f, v, &theirs, asker->name);
+    if (asker != NULL && phase == IDENTITY_EMPTY) {
+        founder_asked(f, v, &theirs, asker);
+    } else if (asker != NULL) {
+        joiner_asked(f, v, &theirs, q->who.cluster);
+    }
+}
+
+static void poll_member(const struct members_view *v, const char *address, bool logs)
+{
+    peers_ask(v->peers, address);
+    if (logs) {
+        log_joining(v->me, address, peers_get(v->peers, address));
     }
 }
 
@@ -282,9 +345,11 @@ void members_first_round(struct members_first *f, const struct members_view *v)
         return;
     }
     for (size_t i = 0; i < f->n_join; i++) {
-        peers_ask(v->peers, f->join[i]);
-        if (is_due) {
-            log_joining(v->me, f->join[i], peers_get(v->peers, f->join[i]));
+        poll_member(v, f->join[i], is_due);
+    }
+    for (size_t i = 0; i < f->callers.n; i++) {
+        if (is_polled(f, v->me, &f->callers.members[i])) {
+            poll_member(v, f->callers.members[i].grpc, is_due);
         }
     }
 }
@@ -299,7 +364,16 @@ bool members_first_is_over(struct members_first *f, const struct members_view *v
         return is_founded(v, f->drawn_cluster);
     }
     for (size_t i = 0; i < f->n_join; i++) {
-        if (has_joined(f, i, v)) {
+        const struct peer *p = peers_get(v->peers, f->join[i]);
+        if (is_of_a_cluster(p)) {
+            choose_cluster(f, i, v->me, p->said.who.cluster);
+        }
+        if (has_joined(v->me, p)) {
+            return true;
+        }
+    }
+    for (size_t i = 0; i < f->callers.n; i++) {
+        if (has_joined(v->me, peers_get(v->peers, f->callers.members[i].grpc))) {
             return true;
         }
     }

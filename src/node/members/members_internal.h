@@ -58,13 +58,15 @@ struct members_first {
     uint64_t drawn_cluster;
     char join[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
     size_t n_join;
-    size_t found_at;    /* index in `join` of the member that determined the cluster */
-    uint64_t logged_ns; /* what it waits for */
-    uint64_t missed_ns; /* when a first member was last of no use */
+    struct roster callers; /* the members, as in the last request from this joiner's cluster */
+    size_t found_at;       /* index in `join` of the member that determined the cluster */
+    uint64_t logged_ns;    /* what it waits for */
+    uint64_t missed_ns;    /* when a first member was last of no use */
 };
 
 void members_first_round(struct members_first *f, const struct members_view *v);
-/* Makes an empty node a joiner if the request comes from a running cluster that lists it. */
+/* Learns the cluster and its members from a request, if that comes from a cluster that lists this
+ * node. An empty founder then becomes a joiner. */
 void members_first_asked(struct members_first *f,
                          const struct members_view *v,
                          const struct wire_exchange_request *q);

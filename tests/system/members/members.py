@@ -109,6 +109,17 @@ def a_lost_directory_is_replaced(options):
         look(c, load.count)
 
 
+def a_member_whose_join_hosts_are_retired_is_replaced(options):
+    with Cluster(options, "retired", nodes=2, proxies=0) as c:
+        c.grow("n3")
+        c.kill("n3")
+        shutil.rmtree(c.dir / "n3")
+        c.start_node("n3", "--join", free_address(), "--listen", c.grpc["n3"])
+        c.wait_for_line("n3", "join.found")
+        run(c, "replace", "n3", c.members("n3"))
+        equal({n: m[0] for n, m in members(c).items()}, dict.fromkeys(c.names, "voter"), "the members")
+
+
 def what_cannot_be_is_refused(options):
     with Cluster(options, "refused") as c:
         with socket.socket() as nobody:
@@ -183,4 +194,4 @@ def members_move_with_their_data(options):
 
 if __name__ == "__main__":
     testing.main([all_are_exchanged, a_lost_directory_is_replaced, what_cannot_be_is_refused, a_joined_node_restarts,
-                  members_move_with_their_data])
+                  members_move_with_their_data, a_member_whose_join_hosts_are_retired_is_replaced])

@@ -259,6 +259,65 @@ static void who_joins_waits_until_it_is_listed(void **state)
     assert_int_equal(members_identity(members)->roster.n, 2);
 }
 
+/* Calls as the member n3 of `cluster`, which also lists `name` at this node's address. Returns the
+ * cluster in the reply, or 0 if there is none. */
+static uint64_t call_from(uint64_t cluster, const char *name)
+{
+    struct wire_exchange_reply said;
+    struct wire_exchange_request q = {.who = {.cluster = cluster, .id = 77},
+                                      .members = {{55, "", "a:1", 0}, {77, "n3", "c:1", 0}},
+                                      .n_members = 2};
+    (void)snprintf(q.members[0].name, sizeof(q.members[0].name), "%s", name);
+    return members_exchange(members, &q, &said) ? said.who.cluster : 0;
+}
+
+static void start_with_silent_join_host(void)
+{
+    config.identity.first.n = 0;
+    start();
+    assert_int_equal(call_from(CLUSTER, "n1"), 0); /* --join has not been tried yet */
+    fake_peers_net_answer(&net, "b:1", NULL);
+}
+
+static void a_joiner_whose_join_hosts_are_gone_joins_the_cluster_that_lists_it(void **state)
+{
+    (void)state;
+    struct wire_exchange_reply reply = {
+        .who = {.state = WIRE_IDENTIFY_BOOTSTRAPPED, .cluster = CLUSTER, .id = 77, .name = "n3"},
+        .members = {{55, "n1", "a:1", 0}, {77, "n3", "c:1", 0}},
+        .n_members = 2};
+    start_with_silent_join_host();
+    assert_int_equal(call_from(CLUSTER + 1, "other"), 0);
+    assert_int_equal(call_from(CLUSTER, "n1"), CLUSTER);
+    assert_int_equal(call_from(CLUSTER + 1, "n1"), CLUSTER);
+    next_round();
+    assert_null(fake_peers_net_call(&net, "a:1"));
+    fake_peers_net_answer(&net, "c:1", &reply);
+    assert_false(takes_part); /* the list has the lost directory's id (D12) */
+    next_round();
+    reply.members[0].id = DRAWN_ID;
+    fake_peers_net_answer(&net, "c:1", &reply);
+    assert_true(takes_part);
+    assert_int_equal(members_identity(members)->id, DRAWN_ID);
+    assert_int_equal(config.identity.owner_cluster, CLUSTER);
+}
+
+static void a_cluster_that_the_host_has_left_does_not_capture_a_joiner(void **state)
+{
+    (void)state;
+    start_with_silent_join_host();
+    assert_int_equal(call_from(CLUSTER + 1, "n1"), CLUSTER + 1);
+    assert_int_equal(config.identity.owner_cluster, 0);
+    next_round();
+    fake_peers_net_answer(&net, "c:1", NULL);
+    answer(other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER));
+    assert_int_equal(config.identity.owner_cluster, CLUSTER);
+    fake_peers_net_answer(&net, "b:1", NULL);
+    assert_int_equal(call_from(CLUSTER + 1, "n1"), CLUSTER);
+    next_round();
+    assert_null(fake_peers_net_call(&net, "c:1"));
+}
+
 /* ---- a later one ---- */
 
 static void a_directory_that_will_not_do_is_refused(void **state)
@@ -462,6 +521,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_its_own_cluster_makes_a_node_a_joiner, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(who_joins_waits_until_it_is_listed, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_joiner_whose_join_hosts_are_gone_joins_the_cluster_that_lists_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_cluster_that_the_host_has_left_does_not_capture_a_joiner,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_directory_that_will_not_do_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(a_silent_host_is_hardly_waited_for, setup, teardown),
         cmocka_unit_test_setup_teardown(a_connection_left_behind_is_waited_out_and_a_copy_ends,
