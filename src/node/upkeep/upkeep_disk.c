@@ -26,11 +26,25 @@
 static const struct file_system {
     const char *name;
     uint32_t magic;
-    bool is_remote;
+    bool is_refused; /* the others get only a warning, because released nodes start on them */
 } unsupported[] = {
-    {"NFS", NFS_SUPER_MAGIC, true},    {"SMB", SMB_SUPER_MAGIC, true},
-    {"SMB", CIFS_SUPER_MAGIC, true},   {"SMB", SMB2_SUPER_MAGIC, true},
+    {"NFS", NFS_SUPER_MAGIC, true},
+    {"SMB", SMB_SUPER_MAGIC, true},
+    {"SMB", CIFS_SUPER_MAGIC, true},
+    {"SMB", SMB2_SUPER_MAGIC, true},
     {"FUSE", FUSE_SUPER_MAGIC, false},
+    {"9p", V9FS_MAGIC, false},
+    {"AFS", AFS_FS_MAGIC, false},
+    {"AFS", AFS_SUPER_MAGIC, false},
+    {"CephFS", CEPH_SUPER_MAGIC, false},
+    {"Coda", CODA_SUPER_MAGIC, false},
+    {"OCFS2", OCFS2_SUPER_MAGIC, false},
+    /* linux/magic.h lacks these. */
+    {"BeeGFS", 0x19830326, false},
+    {"GFS2", 0x01161970, false},
+    {"GPFS", 0x47504653, false},
+    {"Lustre", 0x0bd00bd0, false},
+    {"vboxsf", 0x786f4256, false},
 };
 
 /* Returns NULL if the file system is supported, or `dir` does not exist. */
@@ -70,7 +84,7 @@ static void check_file_systems(const char *data_dir, bool is_first_start)
         if (fs == NULL || fs == previous) {
             continue;
         }
-        if (fs->is_remote && (is_first_start || !suits_earlier_releases(dirs[0]))) {
+        if (fs->is_refused && (is_first_start || !suits_earlier_releases(dirs[0]))) {
             cb_die("%s is on %s, where locks and memory maps are unreliable; " USE_LOCAL, dirs[i],
                    fs->name);
         }

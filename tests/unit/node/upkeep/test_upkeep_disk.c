@@ -164,11 +164,14 @@ static void only_warns_where_an_earlier_release_ran(void **state)
     expect(0, "disk.unsupported");
 }
 
-static void warns_on_fuse(void **state)
+static void warns_on_other_shared_file_systems(void **state)
 {
     (void)state;
-    data_type = FUSE_SUPER_MAGIC;
-    expect(0, "disk.unsupported");
+    const uint32_t types[] = {FUSE_SUPER_MAGIC, V9FS_MAGIC, CEPH_SUPER_MAGIC, OCFS2_SUPER_MAGIC};
+    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
+        data_type = types[i];
+        expect(0, "disk.unsupported");
+    }
 }
 
 static void refuses_a_full_disk_at_the_first_start_alone(void **state)
@@ -188,7 +191,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(goes_on_where_all_is_there, setup, teardown),
         cmocka_unit_test_setup_teardown(refuses_network_file_systems, setup, teardown),
         cmocka_unit_test_setup_teardown(only_warns_where_an_earlier_release_ran, setup, teardown),
-        cmocka_unit_test_setup_teardown(warns_on_fuse, setup, teardown),
+        cmocka_unit_test_setup_teardown(warns_on_other_shared_file_systems, setup, teardown),
         cmocka_unit_test_setup_teardown(refuses_a_full_disk_at_the_first_start_alone, setup,
                                         teardown),
     };
