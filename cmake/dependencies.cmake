@@ -110,8 +110,8 @@ pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
 # JSON of cluster.json and `coolbeans status --json`.
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-# The history of jobs, which is local to a node.
-pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
+# The history of jobs, which is local to a node. Its upserts need 3.24, and 3.35 if they name no conflict target.
+pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.24)
 # Compression and checksums of backups, which any language can then read. gRPC loads it already.
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 find_package(Threads REQUIRED)

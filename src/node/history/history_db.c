@@ -87,9 +87,10 @@ static const char additions[] =
 
 /* GROUP BY would sort all records in memory. */
 #define COUNT(table, tube)                                                                         \
-    "INSERT INTO tubes SELECT share, " tube ", length(record) + " NUMBER_TEXT(                     \
-        ROW_BYTES) " FROM " table                                                                  \
-                   " WHERE true ON CONFLICT DO UPDATE SET bytes = bytes + excluded.bytes;"
+    "INSERT INTO tubes SELECT share, " tube                                                        \
+    ", length(record) + " NUMBER_TEXT(ROW_BYTES) " FROM " table                                    \
+                                                 " WHERE true ON CONFLICT (share, tube) DO "       \
+                                                 "UPDATE SET bytes = bytes + excluded.bytes;"
 
 /* For a file that an earlier release has written, also after a rollback. */
 /* clang-format off */

@@ -1,5 +1,5 @@
 /* Removes records: those whose time is over, those of ended jobs without `keep`, and the oldest
- * ones of the largest tube at the size limit. Each call does a limited amount of work. */
+ * ones at the size limit. Each call does a limited amount of work. */
 #include "common/base/cb_math.h"
 #include "common/base/cb_namespace.h"
 #include "node/history/history_store.h"
@@ -10,6 +10,10 @@
 #define EXPIRE_RECORDS_MAX UINT64_C(2048)
 #define ERASE_INTERVAL_MS 10000
 #define TRIM_RECORDS UINT64_C(64)
+/* A tube with this fraction of its namespace's bytes is trimmed alone. */
+#define LARGE_TUBE_DIVISOR 16
+/* Limits the old existing jobs that outlast finished ones, and so the cost of counting them. */
+#define SPARED_JOBS_MAX 16384
 /* Limits the part of the disk space that is left to the write-ahead log. */
 #define LOG_BYTES_MAX (32 * CB_MIB)
 #define FREE_PAGES_MIN 128
@@ -105,23 +109,31 @@ static uint64_t bucket_of(uint64_t share, struct cb_span kept_in)
     return (share != 0 ? share : history_share(cb_namespace_of(kept_in))) % LOSS_BUCKETS;
 }
 
-/* Deletes the rows of the running statement, which has at most `max`. Returns their number. */
-static size_t delete_rows(struct history_db *db,
-                          enum history_sql sql,
-                          struct cb_span tube,
-                          struct row *rows,
-                          uint64_t max)
+static struct row read_row(struct history_db *db)
 {
+    uint64_t share = history_db_number(db, 1);
+    return (struct row){history_db_number(db, 0), share,
+                        cb_min(history_db_number(db, 2), INT32_MAX),
+                        bucket_of(share, history_db_bytes(db, 3))};
+}
+
+static void
+delete_row(struct history_db *db, enum history_sql sql, const struct row *row, struct cb_span tube)
+{
+    (void)history_db_run(db, sql, "n", row->key);
+    history_db_charge(db, row->share, tube, -1, -(int64_t)row->bytes);
+}
+
+/* Deletes up to `max` rows of the running statement, which are of one tube. Returns their number. */
+static size_t delete_expired(struct history_db *db, struct cb_span tube, uint64_t max)
+{
+    struct row rows[EXPIRE_RECORDS_MAX];
     size_t n = 0;
     do {
-        uint64_t share = history_db_number(db, 1);
-        rows[n++] = (struct row){history_db_number(db, 0), share,
-                                 cb_min(history_db_number(db, 2), INT32_MAX),
-                                 bucket_of(share, history_db_bytes(db, 3))};
+        rows[n++] = read_row(db);
     } while (n < max && history_db_next(db));
     for (size_t i = 0; i < n; i++) {
-        (void)history_db_run(db, sql, "n", rows[i].key);
-        history_db_charge(db, rows[i].share, tube, -1, -(int64_t)rows[i].bytes);
+        delete_row(db, SQL_DELETE_DONE, &rows[i], tube);
     }
     return n;
 }
@@ -129,7 +141,6 @@ static size_t delete_rows(struct history_db *db,
 bool history_expire(struct history_store *s, uint64_t now_ms)
 {
     struct history_db *db = &s->db;
-    struct row rows[EXPIRE_RECORDS_MAX];
     uint64_t left = EXPIRE_RECORDS_MAX;
     if (now_ms < s->next_expiry_ms) {
         return false;
@@ -149,7 +160,7 @@ bool history_expire(struct history_store *s, uint64_t now_ms)
         uint64_t below = keep.keep_us > 0 ? cb_min(keep.removed_us, INT64_MAX) : INT64_MAX;
         if (history_db_number(db, 1) < below &&
             history_db_run(db, SQL_EXPIRED, "snn", tube, below, left)) {
-            left -= delete_rows(db, SQL_DELETE_DONE, tube, rows, left);
+            left -= delete_expired(db, tube, left);
             s->has_expired = true;
             s->are_keeps_stored &= !history_keeps_note_expiry(&s->keeps, tube, now_ms * 1000);
         }
@@ -201,37 +212,74 @@ void history_follow_move(struct history_db *db, const struct history_record *r)
     }
 }
 
-/* Removes the oldest records of a tube, its finished jobs first. For an empty name it removes those
- * of the share's existing jobs with error texts. Returns their number. */
-static size_t drop_from(struct history_store *s, uint64_t share, struct cb_span tube)
+/* An empty `tube` stands for existing jobs with error texts, which can be in any tube. */
+static void
+note_loss(struct history_db *db, uint64_t bucket, struct cb_span tube, uint64_t since_ms)
+{
+    (void)history_db_run(db, SQL_WRITE_LOSS, "nn", bucket, since_ms);
+    if (tube.len > 0) {
+        note_tube_loss(db, tube, since_ms, tube);
+    } else {
+        (void)history_db_run(db, SQL_WRITE_WIDE_LOSS, "n", bucket);
+    }
+}
+
+/* Deletes the first rows of the running statement, and records each tube's loss. Returns their
+ * number. */
+static size_t drop_rows(struct history_store *s, enum history_sql deletion)
 {
     struct history_db *db = &s->db;
     struct row rows[TRIM_RECORDS];
-    bool are_done = history_db_run(db, SQL_OLDEST_DONE, "sn", tube, TRIM_RECORDS);
-    if (!are_done &&
-        !(tube.len > 0 ? history_db_run(db, SQL_OLDEST_OPEN, "sn", tube, TRIM_RECORDS)
-                       : history_db_run(db, SQL_OLDEST_ERRORS, "nn", share, TRIM_RECORDS))) {
-        return 0;
-    }
-    size_t n =
-        delete_rows(db, are_done ? SQL_DELETE_DONE : SQL_DELETE_OPEN, tube, rows, TRIM_RECORDS);
-    uint64_t since_ms = 1 + (are_done ? rows[n - 1].key / 1000 : history_place_ms(s));
+    struct history_tube tubes[TRIM_RECORDS];
+    size_t n = 0;
+    do {
+        rows[n] = read_row(db);
+        tubes[n++] = history_db_copy_tube(db, history_db_bytes(db, 4));
+    } while (n < TRIM_RECORDS && history_db_next(db));
     for (size_t i = 0; i < n; i++) {
-        if (i > 0 && rows[i].bucket == rows[i - 1].bucket) {
-            continue;
-        }
-        (void)history_db_run(db, SQL_WRITE_LOSS, "nn", rows[i].bucket, since_ms);
-        if (tube.len > 0) {
-            note_tube_loss(db, tube, since_ms, tube);
-        } else {
-            (void)history_db_run(db, SQL_WRITE_WIDE_LOSS, "n", rows[i].bucket);
+        struct cb_span tube = cb_span_str(tubes[i].text);
+        delete_row(db, deletion, &rows[i], tube);
+        if (i + 1 == n || rows[i + 1].bucket != rows[i].bucket ||
+            strcmp(tubes[i + 1].text, tubes[i].text) != 0) {
+            uint64_t at_ms = deletion == SQL_DELETE_DONE ? rows[i].key / 1000 : history_place_ms(s);
+            note_loss(db, rows[i].bucket, tube, at_ms + 1);
         }
     }
     s->counters.dropped += n;
     return n;
 }
 
-/* Trims the largest tube of the largest share. Returns its work in records; 0: no share is left. */
+/* Removes the oldest records of a tube, its finished jobs first. Returns their number. */
+static size_t drop_from_tube(struct history_store *s, struct cb_span tube)
+{
+    if (history_db_run(&s->db, SQL_TUBE_DONE, "s", tube)) {
+        return drop_rows(s, SQL_DELETE_DONE);
+    }
+    return history_db_run(&s->db, SQL_TUBE_OPEN, "s", tube) ? drop_rows(s, SQL_DELETE_OPEN) : 0;
+}
+
+/* Removes the oldest records of a share that has `bytes`. Returns their number.
+ *
+ * A few old jobs that still exist, such as buried ones, keep their records. Many must not, or jobs
+ * that were forgotten in one-off tubes would displace every job that finishes. */
+static size_t drop_from_share(struct history_store *s, uint64_t share, uint64_t bytes)
+{
+    struct history_db *db = &s->db;
+    uint64_t spared = cb_min(bytes / LARGE_TUBE_DIVISOR / CB_HISTORY_TEXT_MAX, SPARED_JOBS_MAX);
+    if (!history_db_run(db, SQL_HAS_OLDER_OPEN, "nn", share, spared) &&
+        history_db_run(db, SQL_SHARE_DONE, "n", share)) {
+        return drop_rows(s, SQL_DELETE_DONE);
+    }
+    for (uint64_t has_error = 0; has_error <= 1; has_error++) {
+        if (history_db_run(db, SQL_SHARE_OPEN, "nn", share, has_error)) {
+            return drop_rows(s, SQL_DELETE_OPEN);
+        }
+    }
+    return 0;
+}
+
+/* Trims the largest share, or only its largest tube if that is large. Returns its work in records;
+ * 0: no share is left. */
 static size_t drop_oldest(struct history_store *s)
 {
     struct history_db *db = &s->db;
@@ -241,12 +289,14 @@ static size_t drop_oldest(struct history_store *s)
         return 0;
     }
     uint64_t share = history_db_number(db, 0);
-    uint64_t bytes = history_db_number(db, 1);
+    uint64_t share_bytes = history_db_number(db, 1), bytes = share_bytes;
     if (history_db_run(db, SQL_LARGEST_TUBE, "n", share)) {
         tube = history_db_copy_tube(db, history_db_bytes(db, 0));
         bytes = history_db_number(db, 1);
     }
-    size_t n = drop_from(s, share, cb_span_str(tube.text));
+    size_t n = tube.text[0] != '\0' && bytes >= share_bytes / LARGE_TUBE_DIVISOR
+                   ? drop_from_tube(s, cb_span_str(tube.text))
+                   : drop_from_share(s, share, share_bytes);
     if (n == 0) {
         /* Its bytes were those of records that another job with the same id has replaced. */
         history_db_charge(db, share, cb_span_str(tube.text), 0, -(int64_t)cb_min(bytes, INT64_MAX));

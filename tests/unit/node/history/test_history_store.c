@@ -1,4 +1,5 @@
 /* The history's tasks on a real file: replays, gaps, other logs, limits and corruption. */
+#include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -535,6 +536,71 @@ static void at_its_size_only_the_largest_tube_loses_records(CB_UNUSED void **sta
     assert_string_equal(trimmed_tube(), "");
 }
 
+/* Adds a job in a tube of its own for each id from `first` to `last`. */
+static void use_one_off_tubes(uint64_t first, uint64_t last, bool finishes)
+{
+    static char body[1000];
+    memset(body, 'x', sizeof(body) - 1);
+    r->task.bytes_max = HISTORY_BYTES_MIN;
+    set_keep(10000000);
+    for (uint64_t id = first; id <= last; id++) {
+        char tube[32];
+        struct jsm_event e = event(id, CB_STEP_PUT, body);
+        (void)snprintf(tube, sizeof(tube), "t.%07" PRIu64, id);
+        e.tube = e.kept_in = cb_span_str(tube);
+        add(e);
+        if (finishes) {
+            e.step = CB_STEP_DELETED;
+            add(e);
+        }
+        if (id % 500 == 0 || id == last) {
+            run();
+        }
+    }
+}
+
+static void without_a_large_tube_the_oldest_finished_jobs_go(CB_UNUSED void **state)
+{
+    step(1, CB_STEP_PUT);
+    finish_job(2, "old");
+    use_one_off_tubes(3, 4000, true);
+    finish_job(4001, "new");
+    use_one_off_tubes(4002, 5000, true);
+    assert_int_equal(look_up(1, true), 1);
+    assert_int_equal(list(), 1);
+    assert_int_equal(r->page.records[0].id, 4001);
+    assert_true(r->page.complete_since_ms > 3000);
+
+    uint64_t first_kept = r->task.counters.dropped + 2;
+    assert_int_equal(look_up(first_kept - 1, false), 0);
+    assert_int_equal(look_up(first_kept, false), 2);
+    assert_int_equal(look_up(5000, false), 2);
+    /* Job N ended in entry 2N - 1. */
+    assert_int_equal(complete_since((struct history_question){0}) / 1000, 2 * first_kept - 3);
+    assert_true(complete_since((struct history_question){.query.tube = "t.0000003"}) > 5000);
+}
+
+static void jobs_forgotten_in_one_off_tubes_do_not_displace_finished_ones(CB_UNUSED void **state)
+{
+    add(event(1, CB_STEP_ERROR, "boom"));
+    use_one_off_tubes(2, 4000, false);
+    finish_job(4001, "a");
+    finish_job(4002, "b");
+    use_one_off_tubes(4003, 5000, false);
+    assert_int_equal(list(), 2);
+    assert_int_equal(look_up(1, true), 1);
+    assert_int_equal(look_up(2, true), 0);
+    assert_int_equal(look_up(5000, true), 1);
+}
+
+static void a_large_tube_does_not_displace_one_off_tubes(CB_UNUSED void **state)
+{
+    use_one_off_tubes(1, 1000, true);
+    flood("tide", CB_STEP_PUT, 1001);
+    assert_int_equal(look_up(1, false), 2);
+    assert_int_equal(look_up(1001, true), 0);
+}
+
 static void at_its_size_errors_go_last_in_the_whole_namespace(CB_UNUSED void **state)
 {
     finish_job(1, "a");
@@ -667,6 +733,9 @@ int main(void)
         TEST(at_its_size_waiting_jobs_go_before_errors),
         TEST(at_its_size_only_the_largest_namespace_loses_records),
         TEST(at_its_size_only_the_largest_tube_loses_records),
+        TEST(without_a_large_tube_the_oldest_finished_jobs_go),
+        TEST(jobs_forgotten_in_one_off_tubes_do_not_displace_finished_ones),
+        TEST(a_large_tube_does_not_displace_one_off_tubes),
         TEST(at_its_size_errors_go_last_in_the_whole_namespace),
         TEST(after_a_rollback_the_tubes_are_counted_again),
         TEST(a_corrupt_file_is_replaced),
