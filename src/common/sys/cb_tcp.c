@@ -25,7 +25,7 @@
 /* Without that limit, a live host with a zero window is silent for minutes between two probes. */
 #define WINDOW_PROBES_MIN 3
 
-/* Without BACKOFF_MAX_S, the retransmission after an outage can be as late as the outage was long. */
+/* Before Linux 6.15, the backoff can delay a retransmission by the length of the outage. */
 _Static_assert(KEEPALIVE_IDLE_S + 2 * OUTAGE_S < CB_TCP_SILENCE_S, "an outage would close clients");
 
 static void set_option(int fd, int level, int name, int value)

@@ -124,7 +124,7 @@ delete_row(struct history_db *db, enum history_sql sql, const struct row *row, s
     history_db_charge(db, row->share, tube, -1, -(int64_t)row->bytes);
 }
 
-/* Deletes up to `max` rows of the running statement, which are of one tube. Returns their number. */
+/* Deletes up to `max` of a tube's rows from the running statement. Returns their number. */
 static size_t delete_expired(struct history_db *db, struct cb_span tube, uint64_t max)
 {
     struct row rows[EXPIRE_RECORDS_MAX];

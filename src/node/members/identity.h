@@ -66,7 +66,7 @@ void identity_become_joiner(struct identity *me);
 /* All first members were seen, and this is what the cluster is to be. */
 void identity_prepare(struct identity *me, uint64_t founding);
 void identity_set_cluster(struct identity *me, uint64_t cluster);
-/* Sets a joiner's cluster only in memory, because 'coolbeans serve' binds its proxy to a stored one. */
+/* Sets a joiner's cluster only in memory: 'coolbeans serve' binds its proxy to a stored one. */
 void identity_assume_cluster(struct identity *me, uint64_t cluster);
 /* On a full disk the older note stays: the log and the other members know as well. */
 void identity_set_roster(struct identity *me, const struct roster *roster);

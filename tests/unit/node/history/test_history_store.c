@@ -1,154 +1,16 @@
 /* The history's tasks on a real file: replays, gaps, other logs, limits and corruption. */
-#include <inttypes.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <cmocka.h>
 #include <sqlite3.h>
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_rng.h"
 #include "common/sys/cb_file.h"
 #include "common/sys/cb_log.h"
-#include "node/history/history_task.h"
-
-#define KEEP_S 1000
-
-static struct rig {
-    char dir[64], folder[96], file[128];
-    struct history_store *store;
-    struct history_task task;
-    struct history_mark last;
-    uint64_t salt; /* of the digests */
-    struct wire_history_page page;
-} rig, *const r = &rig;
-
-static void set_keep(uint64_t seconds)
-{
-    const struct cb_policy p = {.pattern = cb_span_str("t*"),
-                                .values[CB_POLICY_KEEP] = {.is_set = true, .n = seconds}};
-    struct cb_buf bytes = CB_BUF_NULL;
-    struct cb_policies set = {0};
-    cb_policy_encode(&bytes, &p);
-    assert_int_equal(cb_policies_decode(&set, cb_buf_span(&bytes)), CB_POLICIES_OK);
-    r->task.has_keeps |= history_keeps_change(&r->task.keeps, &set, r->last.stamp_ns / 1000);
-    cb_policies_fini(&set);
-    cb_buf_fini(&bytes);
-}
-
-static void run(void)
-{
-    r->task.now_ms = r->last.stamp_ns / CB_NS_PER_MS;
-    history_store_run(r->store, &r->task);
-    r->task.from = r->last;
-    r->task.has_keeps = false;
-    r->task.n_ids = 0; /* all jobs still exist */
-    cb_buf_clear(&r->task.batch);
-}
-
-/* Entry N has the time N seconds. */
-static struct history_mark mark_at(uint64_t index)
-{
-    return (struct history_mark){index, index + r->salt, index * CB_NS_PER_S};
-}
-
-/* Starts a process whose state machine is at that entry. */
-static void restart_at(uint64_t index)
-{
-    history_store_destroy(r->store);
-    r->store = history_store_create(r->dir);
-    r->task.from = r->last = mark_at(index);
-    r->task.has_keeps = true;
-}
-
-static void end_entry(void)
-{
-    r->last = mark_at(r->last.index + 1);
-    history_batch_add_mark(&r->task.batch, r->last, false);
-}
-
-static void add(struct jsm_event e)
-{
-    history_batch_add_event(&r->task.batch, &e, (r->last.index + 1) * 1000000, true);
-    end_entry();
-}
-
-static struct jsm_event event(uint64_t id, enum cb_step step, const char *text)
-{
-    return (struct jsm_event){.step = step,
-                              .id = id,
-                              .attempt = 1,
-                              .tube = cb_span_str("t"),
-                              .kept_in = cb_span_str("t"),
-                              .body = cb_span_str(step == CB_STEP_ERROR ? "body" : text),
-                              .text = cb_span_str(step == CB_STEP_ERROR ? text : "")};
-}
-
-static void step(uint64_t id, enum cb_step kind)
-{
-    add(event(id, kind, "body"));
-}
-
-static void finish_job(uint64_t id, const char *body)
-{
-    add(event(id, CB_STEP_PUT, body));
-    add(event(id, CB_STEP_DELETED, body));
-}
-
-static bool ask(struct history_question *q)
-{
-    r->task.question = q;
-    run();
-    r->task.question = NULL;
-    wire_history_page_fini(&r->page);
-    assert_true(q->failure[0] != '\0' ||
-                wire_history_page_decode(&r->page, cb_buf_span(&q->page)) == WIRE_OK);
-    cb_buf_fini(&q->page);
-    return q->failure[0] == '\0';
-}
-
-static uint32_t list(void)
-{
-    assert_true(ask(&(struct history_question){.query = {.tube = "t", .limit = WIRE_RECORDS_MAX}}));
-    return r->page.n_records;
-}
-
-/* Returns the number of its steps, or 0 if it has no record. */
-static uint32_t look_up(uint64_t id, bool exists)
-{
-    assert_true(
-        ask(&(struct history_question){.query = {.ids = {id}, .n_ids = 1}, .exists = {exists}}));
-    return r->page.n_records > 0 ? r->page.records[0].n_steps : 0;
-}
-
-static int setup(CB_UNUSED void **state)
-{
-    rig = (struct rig){.dir = "/tmp/cb-history-XXXXXX",
-                       .task = {.cluster = 7, .bytes_max = 64 * CB_MIB, .does_upkeep = true}};
-    assert_non_null(mkdtemp(r->dir));
-    (void)snprintf(r->folder, sizeof(r->folder), "%s/history", r->dir);
-    (void)snprintf(r->file, sizeof(r->file), "%s/jobs.db", r->folder);
-    r->store = history_store_create(r->dir);
-    set_keep(KEEP_S);
-    run();
-    return 0;
-}
-
-static int teardown(CB_UNUSED void **state)
-{
-    history_store_destroy(r->store);
-    cb_buf_fini(&r->task.batch);
-    history_keeps_fini(&r->task.keeps);
-    wire_history_page_fini(&r->page);
-    (void)unlink(r->file);
-    (void)rmdir(r->folder);
-    return rmdir(r->dir);
-}
+#include "unit/node/history/store_rig.h"
 
 static void a_job_is_recorded_across_batches(CB_UNUSED void **state)
 {
@@ -444,193 +306,6 @@ static void at_its_size_waiting_jobs_go_before_errors(CB_UNUSED void **state)
     assert_int_equal(look_up(2, true), 0);
 }
 
-static void finish_job_in(const char *ns, const char *tube, uint64_t id, const char *body)
-{
-    struct jsm_event e = event(id, CB_STEP_PUT, body);
-    e.tube = e.kept_in = cb_span_str(tube);
-    e.ns = cb_span_str(ns);
-    add(e);
-    e.step = CB_STEP_DELETED;
-    add(e);
-}
-
-static uint64_t complete_since(struct history_question q)
-{
-    q.query.limit = 1;
-    assert_true(ask(&q));
-    return r->page.complete_since_ms;
-}
-
-static void at_its_size_only_the_largest_namespace_loses_records(CB_UNUSED void **state)
-{
-    static char body[CB_HISTORY_TEXT_MAX];
-    memset(body, 'x', sizeof(body) - 1);
-    r->task.bytes_max = HISTORY_BYTES_MIN;
-    set_keep(100000);
-    finish_job(1, body);
-    finish_job_in("tiny", "tiny/a", 2, body);
-    for (uint64_t id = 3; id <= 3000; id++) {
-        finish_job_in("titan", id % 2 == 0 ? "titan/a" : "titan/b", id, body);
-        if (id % 50 == 0) {
-            run();
-            assert_true(r->task.counters.file_bytes <= HISTORY_BYTES_MIN);
-        }
-    }
-    restart_at(r->last.index);
-    assert_int_equal(look_up(1, false), 2);
-    assert_int_equal(look_up(2, false), 2);
-    assert_int_equal(look_up(3, false), 0);
-    uint64_t since_ms = cb_max(complete_since((struct history_question){.query.tube = "titan/a"}),
-                               complete_since((struct history_question){.query.tube = "titan/b"}));
-    assert_true(since_ms > 6000);
-    assert_int_equal(look_up(since_ms / 2000 + 1, false), 2);
-    assert_int_equal(complete_since((struct history_question){.ns = "titan"}), since_ms);
-    assert_int_equal(complete_since((struct history_question){0}), since_ms);
-    assert_int_equal(complete_since((struct history_question){.query.tube = "tiny/a"}), 0);
-    assert_int_equal(complete_since((struct history_question){.ns = "tiny"}), 0);
-    assert_int_equal(complete_since((struct history_question){.query.tube = "t"}), 0);
-}
-
-/* Overfills the history with the jobs from `first` on, which still exist. */
-static void flood(const char *tube, enum cb_step kind, uint64_t first)
-{
-    static char text[CB_HISTORY_TEXT_MAX];
-    memset(text, 'x', sizeof(text) - 1);
-    r->task.bytes_max = HISTORY_BYTES_MIN;
-    set_keep(100000);
-    for (uint64_t id = first; id < first + 1200; id++) {
-        struct jsm_event e = event(id, kind, text);
-        e.tube = e.kept_in = cb_span_str(tube);
-        add(e);
-    }
-    run();
-}
-
-static const char *trimmed_tube(void)
-{
-    assert_true(ask(&(struct history_question){.query.is_oldest_first = true}));
-    return r->page.trimmed_tube;
-}
-
-static void at_its_size_only_the_largest_tube_loses_records(CB_UNUSED void **state)
-{
-    finish_job(1, "a");
-    step(2, CB_STEP_PUT);
-    assert_string_equal(trimmed_tube(), "");
-    flood("tide", CB_STEP_PUT, 3);
-    restart_at(r->last.index);
-    assert_int_equal(look_up(2, true), 1);
-    assert_int_equal(look_up(3, true), 0);
-    assert_int_equal(list(), 1);
-    assert_int_equal(r->page.complete_since_ms, 0);
-    uint64_t since_ms = complete_since((struct history_question){.query.tube = "tide"});
-    assert_true(since_ms > 4000);
-    assert_int_equal(complete_since((struct history_question){0}), since_ms);
-
-    step(3, CB_STEP_DEAD_LETTERED); /* it brings its incomplete record to "t" */
-    assert_int_equal(complete_since((struct history_question){.query.tube = "t"}), since_ms);
-    end_entry();
-    assert_string_equal(trimmed_tube(), "tide");
-    assert_int_equal(r->page.trimmed_to_ms, r->task.now_ms - since_ms);
-    set_keep(1);
-    assert_string_equal(trimmed_tube(), "");
-}
-
-/* Adds a job in a tube of its own for each id from `first` to `last`. */
-static void use_one_off_tubes(uint64_t first, uint64_t last, bool finishes)
-{
-    static char body[1000];
-    memset(body, 'x', sizeof(body) - 1);
-    r->task.bytes_max = HISTORY_BYTES_MIN;
-    set_keep(10000000);
-    for (uint64_t id = first; id <= last; id++) {
-        char tube[32];
-        struct jsm_event e = event(id, CB_STEP_PUT, body);
-        (void)snprintf(tube, sizeof(tube), "t.%07" PRIu64, id);
-        e.tube = e.kept_in = cb_span_str(tube);
-        add(e);
-        if (finishes) {
-            e.step = CB_STEP_DELETED;
-            add(e);
-        }
-        if (id % 500 == 0 || id == last) {
-            run();
-        }
-    }
-}
-
-static void without_a_large_tube_the_oldest_finished_jobs_go(CB_UNUSED void **state)
-{
-    step(1, CB_STEP_PUT);
-    finish_job(2, "old");
-    use_one_off_tubes(3, 4000, true);
-    finish_job(4001, "new");
-    use_one_off_tubes(4002, 5000, true);
-    assert_int_equal(look_up(1, true), 1);
-    assert_int_equal(list(), 1);
-    assert_int_equal(r->page.records[0].id, 4001);
-    assert_true(r->page.complete_since_ms > 3000);
-
-    uint64_t first_kept = r->task.counters.dropped + 2;
-    assert_int_equal(look_up(first_kept - 1, false), 0);
-    assert_int_equal(look_up(first_kept, false), 2);
-    assert_int_equal(look_up(5000, false), 2);
-    /* Job N ended in entry 2N - 1. */
-    assert_int_equal(complete_since((struct history_question){0}) / 1000, 2 * first_kept - 3);
-    assert_true(complete_since((struct history_question){.query.tube = "t.0000003"}) > 5000);
-}
-
-static void jobs_forgotten_in_one_off_tubes_do_not_displace_finished_ones(CB_UNUSED void **state)
-{
-    add(event(1, CB_STEP_ERROR, "boom"));
-    use_one_off_tubes(2, 4000, false);
-    finish_job(4001, "a");
-    finish_job(4002, "b");
-    use_one_off_tubes(4003, 5000, false);
-    assert_int_equal(list(), 2);
-    assert_int_equal(look_up(1, true), 1);
-    assert_int_equal(look_up(2, true), 0);
-    assert_int_equal(look_up(5000, true), 1);
-}
-
-static void a_large_tube_does_not_displace_one_off_tubes(CB_UNUSED void **state)
-{
-    use_one_off_tubes(1, 1000, true);
-    flood("tide", CB_STEP_PUT, 1001);
-    assert_int_equal(look_up(1, false), 2);
-    assert_int_equal(look_up(1001, true), 0);
-}
-
-static void at_its_size_errors_go_last_in_the_whole_namespace(CB_UNUSED void **state)
-{
-    finish_job(1, "a");
-    flood("tide", CB_STEP_ERROR, 2);
-    assert_int_equal(list(), 0);
-    assert_true(r->page.complete_since_ms > 2000);
-    assert_int_equal(look_up(2, true), 0);
-    assert_int_equal(look_up(1201, true), 1);
-    assert_true(complete_since((struct history_question){.query.tube = "tide"}) > 3000);
-}
-
-/* An earlier release records neither the sizes nor the losses of tubes. */
-static void after_a_rollback_the_tubes_are_counted_again(CB_UNUSED void **state)
-{
-    sqlite3 *older;
-    flood("tide", CB_STEP_PUT, 1);
-    restart_at(r->last.index);
-    assert_int_equal(sqlite3_open(r->file, &older), SQLITE_OK);
-    assert_int_equal(sqlite3_exec(older,
-                                  "UPDATE tubes SET tube = x'74'; DELETE FROM tube_losses;"
-                                  "UPDATE counted SET log_index = 1",
-                                  NULL, NULL, NULL),
-                     SQLITE_OK);
-    assert_int_equal(sqlite3_close(older), SQLITE_OK);
-    assert_true(complete_since((struct history_question){.query.tube = "tide"}) > 0);
-    finish_job(2000, "a");
-    flood("tide", CB_STEP_PUT, 2001);
-    assert_int_equal(list(), 1);
-}
-
 /* It may lose any record, but must not show a wrong one, and must work again afterwards. */
 static void a_corrupt_file_is_replaced(CB_UNUSED void **state)
 {
@@ -714,8 +389,6 @@ static void a_file_with_tubes_opens(CB_UNUSED void **state)
     check_example(STORED "/version-1-with-tubes.db", getenv("CB_STORE_EXAMPLE") != NULL, 502000);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -731,13 +404,6 @@ int main(void)
         TEST(a_long_life_keeps_its_first_and_last_steps),
         TEST(at_its_size_the_oldest_finished_jobs_go),
         TEST(at_its_size_waiting_jobs_go_before_errors),
-        TEST(at_its_size_only_the_largest_namespace_loses_records),
-        TEST(at_its_size_only_the_largest_tube_loses_records),
-        TEST(without_a_large_tube_the_oldest_finished_jobs_go),
-        TEST(jobs_forgotten_in_one_off_tubes_do_not_displace_finished_ones),
-        TEST(a_large_tube_does_not_displace_one_off_tubes),
-        TEST(at_its_size_errors_go_last_in_the_whole_namespace),
-        TEST(after_a_rollback_the_tubes_are_counted_again),
         TEST(a_corrupt_file_is_replaced),
         TEST(a_lower_limit_trims_in_small_steps),
         TEST(a_reader_or_a_later_version_deletes_nothing),
