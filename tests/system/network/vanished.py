@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A proxy closes the clients of a vanished host after about a minute. It keeps clients through a short outage,
-whenever that begins, and live clients that do not read."""
+"""A proxy closes the clients of a vanished host after about a minute. It keeps clients through a short
+outage, whenever that begins, and live clients that do not read."""
 
 import itertools
 import ssl
@@ -20,8 +20,8 @@ CLOSED_S = 80  # the promise is 75 s; the rest is for a loaded host
 # The time for which a worker has waited when the outage begins. The first is just before a keepalive probe.
 IDLE_S = 49.5, 5, 0.5
 # When a job is sent to it, in seconds after that. A "full" worker has had a large one for long, and does not read.
-SENT_S = {"gone": ("never", "full", 0, 30, 54, 63), "dropped": ("never", "full", 0, 12, 24), "unplugged": ("never", 0, 12),
-          "live": ("full",)}
+SENT_S = {"gone": ("never", "full", 0, 30, 54, 63), "dropped": ("never", "full", 0, 12, 24),
+          "unplugged": ("never", 0, 12), "live": ("full",)}
 DROP = "nft 'add table inet outage; add chain inet outage in { type filter hook input priority 0; policy drop; }'"
 
 
@@ -57,7 +57,7 @@ class Worker:
 def connect_workers(net, proxy):
     tls, workers = listen_everywhere(proxy), []
     hosts, producer = {name: net.host(11 + i) for i, name in enumerate(SENT_S)}, Client(PLAIN, 120)
-    for kind, address in ("restored", PLAIN), ("plain", PLAIN), ("stalled", PLAIN), ("tls", SECURE), ("relayed", MIGRATING):
+    for kind, address in dict(restored=PLAIN, plain=PLAIN, stalled=PLAIN, tls=SECURE, relayed=MIGRATING).items():
         for host, idle_s in itertools.product(hosts, IDLE_S):
             for sent_s in SENT_S[host]:
                 if (sent_s == "full" and idle_s != IDLE_S[0]) or (kind == "stalled" and sent_s != "never"):
@@ -105,7 +105,7 @@ def only_vanished_clients_are_closed(net):
                 if producer.stats_job(w.first)["state"] != "reserved":
                     closed_s[w.tube] = time.monotonic() - began
 
-        steps = [(-idle_s, wait, idle_s) for idle_s in IDLE_S] + [(-IDLE_S[0], fill_windows), (0, cut), (OUTAGE_S, mend)]
+        steps = [(-s, wait, s) for s in IDLE_S] + [(-IDLE_S[0], fill_windows), (0, cut), (OUTAGE_S, mend)]
         steps += [(s, send, s) for s in set(itertools.chain(*SENT_S.values())) - {"never", "full"}]
         steps += [(s, note_closed) for s in range(50, CLOSED_S + 1)]
         for at_s, step, *arguments in sorted(steps, key=lambda step: step[0]):
@@ -115,7 +115,8 @@ def only_vanished_clients_are_closed(net):
         gone = {w.tube for w in workers if w.host == "gone"}
         equal(sorted(closed_s.keys() - gone), [], "live workers that were closed")
         equal(sorted(gone - closed_s.keys()), [], "vanished workers that are still connected")
-        say(f"{len(gone)} of {len(workers)} workers were closed, after {min(closed_s.values()):.0f} to {max(closed_s.values()):.0f} s")
+        times = closed_s.values()
+        say(f"{len(gone)} of {len(workers)} workers were closed, after {min(times):.0f} to {max(times):.0f} s")
         send("never")
         for w in workers:
             if w.host != "gone":
