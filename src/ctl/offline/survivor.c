@@ -1,8 +1,10 @@
 #include "ctl/offline/survivor.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_sort.h"
 #include "ctl/offline/machine.h"
 #include "node/datadir/replaced.h"
@@ -175,18 +177,62 @@ static size_t list_ids(const struct jsm *m, struct cb_buf *ids)
     return n;
 }
 
-static bool fetch_body(const struct survivor *s,
-                       struct jsm_job_view *job,
-                       struct cb_buf *body,
-                       struct cb_buf *error)
+/* Limits the jobs whose bodies the disk reads at once. */
+#define BATCH_JOBS 1024
+
+struct batch {
+    const struct survivor *survivor;
+    uint64_t wall_ns;
+    struct archive_sink *sink;
+    struct cb_buf *error;
+    const uint64_t *next;                /* the first id that the sink lacks */
+    const uint64_t *evicted[BATCH_JOBS]; /* the ids whose bodies are being read */
+    bool ok;
+};
+
+/* Gives the sink the jobs before `end`. The last of them gets `body`, unless that is NULL. */
+static void give_jobs(struct batch *b, const uint64_t *end, const struct cb_span *body)
 {
-    uint8_t key[JSM_BODY_KEY_SIZE];
+    for (; b->ok && b->next < end; b->next++) {
+        struct jsm_job_view job;
+        CB_ASSERT(jsm_read_job(b->survivor->machine, *b->next, &job));
+        if (body != NULL && b->next + 1 == end) {
+            job.body = *body;
+        }
+        b->ok = machine_give_job(b->survivor->machine, b->wall_ns, &job, b->sink);
+    }
+}
+
+static void on_body(void *data, size_t i, bool is_found, struct cb_span body)
+{
+    struct batch *b = data;
+    if (b->ok && !is_found) {
+        b->ok =
+            CB_FAIL(b->error, "the database lacks the body of job %" PRIu64 ADVICE, *b->evicted[i]);
+    }
+    give_jobs(b, b->evicted[i] + 1, &body);
+}
+
+static void give_batch(struct batch *b, const uint64_t *end)
+{
+    const struct survivor *s = b->survivor;
+    uint8_t bytes[BATCH_JOBS][JSM_BODY_KEY_SIZE];
+    struct cb_span keys[BATCH_JOBS];
     struct store_error err;
-    jsm_body_key(job->id, key);
-    cb_buf_clear(body);
-    bool ok = store_read(s->dir.store, cb_span(key, sizeof(key)), body, &err) == STORE_OK;
-    job->body = cb_buf_span(body);
-    return ok || CB_FAIL(error, "%s" ADVICE, err.text);
+    size_t n = 0;
+    for (const uint64_t *id = b->next; id < end && s->dir.store != NULL; id++) {
+        struct jsm_job_view job;
+        CB_ASSERT(jsm_read_job(s->machine, *id, &job));
+        if (job.is_away) {
+            jsm_body_key(*id, bytes[n]);
+            keys[n] = cb_span(bytes[n], JSM_BODY_KEY_SIZE);
+            b->evicted[n++] = id;
+        }
+    }
+    if (n > 0 && store_read_many(s->dir.store, keys, n, on_body, b, &err) != STORE_OK && b->ok) {
+        b->ok = CB_FAIL(b->error, "%s" ADVICE, err.text);
+    }
+    give_jobs(b, end, NULL);
 }
 
 bool survivor_read(const struct survivor *s,
@@ -202,17 +248,13 @@ bool survivor_read(const struct survivor *s,
                                       .next_id =
                                           archive_skip_ids(jsm_read_next_id(m), ARCHIVE_ID_GAP)};
     struct cb_buf list = CB_BUF_NULL;
-    struct cb_buf body = CB_BUF_NULL;
     size_t n = list_ids(m, &list);
     const uint64_t *ids = (void *)list.base;
-    bool ok = machine_give_head(m, wall_ns, head, sink);
-    for (size_t i = 0; ok && i < n; i++) {
-        struct jsm_job_view job;
-        CB_ASSERT(jsm_read_job(m, ids[i], &job));
-        ok = (!job.is_away || s->dir.store == NULL || fetch_body(s, &job, &body, error)) &&
-             machine_give_job(m, wall_ns, &job, sink);
+    struct batch b = {.survivor = s, .wall_ns = wall_ns, .sink = sink, .error = error, .next = ids};
+    b.ok = machine_give_head(m, wall_ns, head, sink);
+    for (size_t i = 0; b.ok && i < n; i += BATCH_JOBS) {
+        give_batch(&b, ids + cb_min(n, i + BATCH_JOBS));
     }
     cb_buf_fini(&list);
-    cb_buf_fini(&body);
-    return ok && machine_give_tail(m, sink);
+    return b.ok && machine_give_tail(m, sink);
 }

@@ -164,7 +164,7 @@ static bool has_locks(enum store_env_mode mode)
 }
 
 /* NOTLS: a read transaction belongs to its caller, not to the thread. NOLOCK: see store_env.h.
- * NORDAHEAD: see store_readahead.h. */
+ * NORDAHEAD: see store_ahead.h. */
 static unsigned environment_flags(enum store_env_mode mode)
 {
     return MDB_NOTLS | MDB_NORDAHEAD | (has_locks(mode) ? 0U : MDB_NOLOCK) |
@@ -188,8 +188,12 @@ open_environment(struct store_env *e, const char *path, size_t map_size, enum st
     if (rc != 0) {
         mdb_env_close(e->env);
         e->env = NULL;
+        return rc;
     }
-    return rc;
+    int fd;
+    (void)mdb_env_get_fd(e->env, &fd);
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* NORDAHEAD covers only the map */
+    return 0;
 }
 
 /* Where address space is limited (ulimit -v, some containers), a smaller map does as well. */
@@ -238,8 +242,8 @@ static int open_tables(struct store_env *e, enum store_env_mode mode)
     unsigned flags = create ? MDB_CREATE : 0;
     unsigned records_flags = 0;
     unsigned node_flags = 0;
-    rc = mdb_dbi_open(txn, "records", flags, &e->records);
-    rc = rc == 0 ? mdb_dbi_open(txn, "node", flags, &e->node) : rc;
+    rc = mdb_dbi_open(txn, STORE_TABLE_RECORDS, flags, &e->records);
+    rc = rc == 0 ? mdb_dbi_open(txn, STORE_TABLE_NODE, flags, &e->node) : rc;
     rc = rc == 0 ? mdb_dbi_flags(txn, e->records, &records_flags) : rc;
     rc = rc == 0 ? mdb_dbi_flags(txn, e->node, &node_flags) : rc;
     if (rc == MDB_NOTFOUND || (rc == 0 && (records_flags | node_flags) != 0)) {

@@ -9,10 +9,12 @@
 
 #include "common/base/cb_list.h"
 
+#include "node/store/store_ahead.h"
 #include "node/store/store_env.h"
 #include "node/store/store_locks.h"
-#include "node/store/store_readahead.h"
 
+#define STORE_TABLE_RECORDS "records"
+#define STORE_TABLE_NODE "node"
 #define STORE_CHECKSUM_SIZE 8
 #define STORE_META_KEY "meta"       /* of the meta record, in the table "node" */
 #define STORE_LOCAL_PREFIX "local/" /* of the keys of local values in the table "node" */
@@ -22,7 +24,6 @@ struct store_env {
     size_t map_size;
     struct store_locks locks;
     atomic_uint refs;
-    struct store_readahead readahead;
     /* These four stay as they are between store_env_enter and store_env_leave. */
     MDB_env *env;
     MDB_dbi records;
@@ -113,6 +114,7 @@ struct store_reference {
     size_t len;
 };
 
+size_t store_env_chunk_size(size_t page_size);
 struct cb_span store_env_chunk_key(uint64_t number, uint8_t out[static STORE_CHUNK_KEY_SIZE]);
 /* Returns false unless `stored` is an intact reference to chunks. */
 bool store_env_decode_reference(struct cb_span key, MDB_val stored, struct store_reference *out);
@@ -121,7 +123,6 @@ struct store_env_value {
     struct cb_span bytes; /* in the map, or in `joined` */
     uint64_t checksum;
     struct cb_buf joined; /* reused by the next call; the caller frees it */
-    bool is_walk;         /* the caller sets it if it reads all records */
 };
 
 /* Reads and verifies a record's value, plain or in chunks. Returns false if it is damaged. */

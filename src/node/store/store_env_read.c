@@ -28,22 +28,16 @@ store_env_meta(struct store_env *e, struct store_meta *out, struct store_error *
     return result;
 }
 
-static enum store_result give_all(struct store_env *e,
-                                  struct store_env_walk *w,
-                                  store_record_fn fn,
-                                  void *data,
-                                  struct store_error *err)
+static enum store_result
+give_all(struct store_env_walk *w, store_record_fn fn, void *data, struct store_error *err)
 {
     struct cb_span key = CB_SPAN_NULL;
     struct cb_span value;
     enum store_result result = store_env_walk_next(w, &key, &value, err);
-    const void *in_map = key.ptr;
-    store_readahead_by_kernel(&e->readahead, in_map, true);
     while (result == STORE_OK) {
         result = fn(data, key, value) ? store_env_walk_next(w, &key, &value, err)
                                       : store_fail(err, STORE_STOPPED, "reading was stopped");
     }
-    store_readahead_by_kernel(&e->readahead, in_map, false);
     return result == STORE_NOT_FOUND ? STORE_OK : result;
 }
 
@@ -61,7 +55,7 @@ enum store_result store_env_scan(struct store_env *e,
     }
     result = store_env_walk_enter(w, err);
     if (result == STORE_OK) {
-        result = give_all(e, w, fn, data, err);
+        result = give_all(w, fn, data, err);
         store_env_walk_leave(w);
     }
     store_env_walk_close(w);
@@ -75,7 +69,8 @@ static enum store_result give_after(struct store_env *e,
                                     void *data,
                                     struct store_error *err)
 {
-    struct store_env_value value = {.is_walk = true};
+    struct store_env_value value = {0};
+    struct store_ahead *ahead = store_ahead_create(e, mdb_cursor_txn(cursor));
     enum store_result result = STORE_OK;
     MDB_val k = store_val(after);
     MDB_val v;
@@ -84,6 +79,7 @@ static enum store_result give_after(struct store_env *e,
         rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT);
     }
     while (rc == 0 && result == STORE_OK) {
+        store_ahead_walk(ahead, store_span(k));
         if (!store_env_open_record(e, mdb_cursor_txn(cursor), store_span(k), v, &value)) {
             result = store_env_corrupt(e, store_span(k), "does not match its checksum", err);
         } else if (!fn(data, store_span(k), value.bytes)) {
@@ -92,6 +88,7 @@ static enum store_result give_after(struct store_env *e,
             rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT);
         }
     }
+    store_ahead_destroy(ahead);
     cb_buf_fini(&value.joined);
     return rc == 0 || rc == MDB_NOTFOUND ? result
                                          : store_env_result(e, rc, "read the records", err);
@@ -160,6 +157,11 @@ static enum store_result read_value(struct store_env *e,
     return result;
 }
 
+static struct cb_span key_at(const void *keys, size_t i)
+{
+    return ((const struct cb_span *)keys)[i];
+}
+
 enum store_result store_env_read_many(struct store_env *e,
                                       const struct cb_span *keys,
                                       size_t n,
@@ -173,7 +175,11 @@ enum store_result store_env_read_many(struct store_env *e,
         return result;
     }
     struct store_env_value value = {0};
-    for (size_t i = 0; i < n && result == STORE_OK; i++) {
+    struct store_ahead *ahead = store_ahead_create(e, txn);
+    for (size_t i = 0, requested = 0; i < n && result == STORE_OK; i++) {
+        if (i == requested) {
+            requested = store_ahead_request(ahead, (struct store_ahead_keys){keys, n, key_at}, i);
+        }
         value.bytes = CB_SPAN_NULL;
         result = get_value(e, txn, e->records, keys[i], &value, err);
         if (result == STORE_OK || result == STORE_NOT_FOUND) {
@@ -181,6 +187,7 @@ enum store_result store_env_read_many(struct store_env *e,
             result = STORE_OK;
         }
     }
+    store_ahead_destroy(ahead);
     cb_buf_fini(&value.joined);
     store_env_end_read(e, txn);
     return result;

@@ -14,9 +14,14 @@
 
 #define REFERENCE_SIZE 20
 
+size_t store_env_chunk_size(size_t page_size)
+{
+    return page_size - PAGE_HEAD - STORE_CHECKSUM_SIZE;
+}
+
 static size_t chunk_size(const struct store_env *e)
 {
-    return e->page_size - PAGE_HEAD - STORE_CHECKSUM_SIZE;
+    return store_env_chunk_size(e->page_size);
 }
 
 struct cb_span store_env_chunk_key(uint64_t number, uint8_t out[static STORE_CHUNK_KEY_SIZE])
@@ -43,19 +48,9 @@ bool store_env_is_reference(struct cb_span key, MDB_val stored)
     return store_env_decode_reference(key, stored, &ref);
 }
 
-static int get_chunk(struct store_env *e, MDB_txn *txn, MDB_val *key, bool is_walk, MDB_val *out)
-{
-    int rc = mdb_get(txn, e->node, key, out);
-    if (rc == 0) {
-        store_readahead_note(&e->readahead, store_span(*out), is_walk);
-    }
-    return rc;
-}
-
 static bool join_chunks(struct store_env *e,
                         MDB_txn *txn,
                         const struct store_reference *ref,
-                        bool is_walk,
                         struct cb_buf *out)
 {
     cb_buf_clear(out);
@@ -66,7 +61,7 @@ static bool join_chunks(struct store_env *e,
         MDB_val v;
         struct cb_span chunk;
         uint64_t checksum;
-        if (get_chunk(e, txn, &k, is_walk, &v) != 0 ||
+        if (mdb_get(txn, e->node, &k, &v) != 0 ||
             !store_env_open_value(store_span(k), v, &chunk, &checksum)) {
             return false;
         }
@@ -82,11 +77,10 @@ bool store_env_open_record(struct store_env *e,
                            struct store_env_value *out)
 {
     struct store_reference ref;
-    store_readahead_note(&e->readahead, store_span(stored), out->is_walk);
     if (!store_env_decode_reference(key, stored, &ref)) {
         return store_env_open_value(key, stored, &out->bytes, &out->checksum);
     }
-    if (!join_chunks(e, txn, &ref, out->is_walk, &out->joined)) {
+    if (!join_chunks(e, txn, &ref, &out->joined)) {
         return false;
     }
     out->bytes = cb_buf_span(&out->joined);
@@ -154,7 +148,6 @@ int store_env_drop_value(
     struct store_env *e, MDB_txn *txn, struct cb_span key, MDB_val stored, uint64_t *checksum)
 {
     struct store_reference ref;
-    store_readahead_note(&e->readahead, store_span(stored), false);
     if (stored.mv_size < STORE_CHECKSUM_SIZE) {
         return MDB_CORRUPTED;
     }
@@ -167,9 +160,7 @@ int store_env_drop_value(
     for (size_t i = 0; rc == 0 && i * chunk_size(e) < ref.len; i++) {
         uint8_t bytes[STORE_CHUNK_KEY_SIZE];
         MDB_val k = store_val(store_env_chunk_key(ref.first + i, bytes));
-        MDB_val v;
-        rc = get_chunk(e, txn, &k, false, &v); /* LMDB reads a page in order to free it */
-        rc = rc == 0 ? mdb_del(txn, e->node, &k, NULL) : rc;
+        rc = mdb_del(txn, e->node, &k, NULL);
     }
     return rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc;
 }

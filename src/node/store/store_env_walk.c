@@ -15,6 +15,7 @@ struct store_env_walk {
     uint64_t count;
     uint64_t sum;
     struct store_env_value value;
+    struct store_ahead *ahead;
     size_t last_len; /* 0: no key yet */
     uint8_t last[CB_STORE_KEY_MAX];
 };
@@ -59,10 +60,10 @@ enum store_result store_env_walk_open(struct store_env *e,
     struct store_env_walk *w = cb_calloc(1, sizeof(*w));
     w->e = e;
     w->txn = txn;
-    w->value.is_walk = true;
     cb_list_init(&w->link);
     result = begin(w, meta, err);
     if (result == STORE_OK) {
+        w->ahead = store_ahead_create(e, txn);
         (void)pthread_mutex_lock(&e->mu); /* fails on a bug only, which the sanitizers see */
         cb_list_push_back(&e->walks, &w->link);
         (void)pthread_mutex_unlock(&e->mu);
@@ -101,6 +102,7 @@ void store_env_walk_close(struct store_env_walk *w)
     cb_list_remove(&w->link);
     (void)pthread_mutex_unlock(&e->mu);
     store_env_leave(e);
+    store_ahead_destroy(w->ahead);
     cb_buf_fini(&w->value.joined);
     cb_free(w);
 }
@@ -125,6 +127,7 @@ static enum store_result verify(struct store_env_walk *w,
     if (!key_is_next(w, key)) {
         return store_env_corrupt(w->e, key, "is out of order", err);
     }
+    store_ahead_walk(w->ahead, key);
     if (!store_env_open_record(w->e, w->txn, key, stored, &w->value)) {
         return store_env_corrupt(w->e, key, "does not match its checksum", err);
     }

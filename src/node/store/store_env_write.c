@@ -28,6 +28,11 @@ apply_op(struct store_env *e, MDB_cursor *cursor, const struct store_op *op, uin
     return exists ? mdb_cursor_del(cursor, 0) : 0;
 }
 
+static struct cb_span key_at(const void *ops, size_t i)
+{
+    return ((const struct store_op *)ops)[i].key;
+}
+
 static int apply_ops(struct store_env *e, MDB_txn *txn, const struct store_merge *m, uint64_t *sum)
 {
     MDB_cursor *cursor;
@@ -35,9 +40,15 @@ static int apply_ops(struct store_env *e, MDB_txn *txn, const struct store_merge
     if (rc != 0) {
         return rc;
     }
-    for (size_t i = 0; i < m->n_ops && rc == 0; i++) {
+    const struct store_ahead_keys keys = {m->ops, m->n_ops, key_at};
+    struct store_ahead *ahead = store_ahead_create(e, txn);
+    for (size_t i = 0, requested = 0; i < m->n_ops && rc == 0; i++) {
+        if (i == requested) {
+            requested = store_ahead_request(ahead, keys, i);
+        }
         rc = apply_op(e, cursor, &m->ops[i], sum);
     }
+    store_ahead_destroy(ahead);
     mdb_cursor_close(cursor);
     return rc;
 }

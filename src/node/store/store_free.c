@@ -1,6 +1,7 @@
 #include "node/store/store_free.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -257,9 +258,19 @@ static uint64_t key_of(const struct store_page_node *n)
     return n->key.len == NUMBER_SIZE ? store_u64(n->key.ptr) : 0;
 }
 
+static void request_children(const struct check *c, const uint8_t *b)
+{
+    struct store_page_node n;
+    for (size_t i = 0; i < store_page_count(b) && store_page_node(c->p, b, i, &n); i++) {
+        store_page_request(c->p, n.child, 1);
+    }
+    store_page_submit(c->p);
+}
+
 static enum store_result
 check_branch(struct check *c, uint64_t page, struct place at, const uint8_t *b)
 {
+    request_children(c, b);
     size_t count = store_page_count(b);
     enum store_result r = STORE_OK;
     for (size_t i = 0; i < count && r == STORE_OK; i++) {
@@ -333,6 +344,7 @@ enum store_result store_free_check(
     if (r != STORE_OK) {
         return r;
     }
+    (void)posix_fadvise(c.p->fd, 0, 0, POSIX_FADV_RANDOM); /* see store_ahead.h */
     uint64_t end = (uint64_t)st.st_size > size_max ? (uint64_t)st.st_size : size_max;
     r = find_root(&c, &is_found);
     if (r == STORE_OK && is_found) {

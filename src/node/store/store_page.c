@@ -21,6 +21,8 @@
 #define RUN_GAP 8
 /* Limits the bytes read in vain: a run is at most this many times as long as the one before. */
 #define RUN_GROWTH 4
+/* Limits one request, because the kernel can cut it to the device's readahead. */
+#define REQUEST_BYTES (128 * CB_KIB)
 
 uint8_t *store_page_buffer(size_t size)
 {
@@ -63,13 +65,18 @@ enum store_result store_pages_open(int fd,
     return STORE_OK;
 }
 
-void store_pages_close(struct store_pages *p)
+void store_page_free_buffers(struct store_pages *p)
 {
     for (unsigned i = 0; i < STORE_PAGE_DEPTH_MAX; i++) {
         free(p->levels[i]);
     }
     free(p->big);
     free(p->run);
+}
+
+void store_pages_close(struct store_pages *p)
+{
+    store_page_free_buffers(p);
     (void)close(p->fd); /* opened for reading */
     cb_free(p->name);
     cb_free(p);
@@ -185,6 +192,29 @@ store_page_level(struct store_pages *p, uint64_t page, unsigned depth, struct st
     bool is_sound = store_u64(b) == page && (kind == PAGE_BRANCH || kind == PAGE_LEAF) &&
                     lower >= PAGE_HEAD && lower % 2 == 0 && lower <= upper && upper <= p->page_size;
     return is_sound ? STORE_OK : store_page_damaged(p, page, "is not a B-tree page", err);
+}
+
+/* ---- requests ---- */
+
+void store_page_submit(struct store_pages *p)
+{
+    if (p->wanted_count > 0 && p->wanted_first < INT64_MAX / 2 / p->page_size) {
+        (void)posix_fadvise(p->fd, (off_t)(p->wanted_first * p->page_size),
+                            (off_t)(p->wanted_count * p->page_size), POSIX_FADV_WILLNEED);
+    }
+    p->wanted_count = 0;
+}
+
+void store_page_request(struct store_pages *p, uint64_t page, size_t count)
+{
+    for (size_t i = 0; page != 0 && i < count; i++) {
+        if (page + i != p->wanted_first + p->wanted_count ||
+            p->wanted_count * p->page_size >= REQUEST_BYTES) {
+            store_page_submit(p);
+            p->wanted_first = page + i;
+        }
+        p->wanted_count++;
+    }
 }
 
 /* ---- the nodes of a page ---- */

@@ -1,6 +1,6 @@
 /* The layout of an LMDB database (data format 1, 64-bit little-endian: mdb.c, MDB_page, MDB_node,
  * MDB_db, MDB_meta) and the pages of one file; for store_page.c, store_pages.c (the entries of a
- * table) and store_free.c (what becomes of every page) alone.
+ * table), store_free.c (what becomes of every page) and store_ahead.c alone.
  *
  * Owns:     struct store_pages.
  * Does not: follow page numbers: its callers do.
@@ -31,6 +31,8 @@ enum { NODE_BIG = 1, NODE_TABLE = 2 };
 /* MDB_db */
 #define TABLE_SIZE 48
 #define TABLE_FLAGS_AT 4
+#define TABLE_DEPTH_AT 6
+#define TABLE_OVERFLOW_PAGES_AT 24
 #define TABLE_ENTRIES_AT 32
 #define TABLE_ROOT_AT 40
 
@@ -60,6 +62,7 @@ struct store_pages {
     uint8_t *run;           /* pages that were read ahead, valid during one walk */
     uint64_t run_first;
     size_t run_count;
+    uint64_t wanted_first, wanted_count; /* consecutive pages for store_page_submit */
 };
 
 static inline uint16_t store_u16(const uint8_t *p)
@@ -88,6 +91,12 @@ CB_MUST_USE enum store_result store_page_read(
 /* A page of a tree into p->levels[depth]. */
 CB_MUST_USE enum store_result
 store_page_level(struct store_pages *p, uint64_t page, unsigned depth, struct store_error *err);
+
+/* Requests pages into the page cache, without waiting. A request for page 0 is ignored. Consecutive
+ * ones are merged, so store_page_submit must follow the last. */
+void store_page_request(struct store_pages *p, uint64_t page, size_t count);
+void store_page_submit(struct store_pages *p);
+void store_page_free_buffers(struct store_pages *p);
 
 struct store_page_node {
     unsigned flags;

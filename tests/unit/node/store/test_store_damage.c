@@ -117,27 +117,33 @@ static void write_image(const struct image *img, size_t len)
     assert_int_equal(close(fd), 0);
 }
 
-/* Every record that the state before the damage had, read one by one. */
+static void append_value(void *data, size_t i, bool is_found, struct cb_span value)
+{
+    char key[32];
+    (void)snprintf(key, sizeof(key), "key%06zu", i);
+    (void)(is_found && rig_append_record(data, cb_span_str(key), value));
+}
+
+/* Every record that the state before the damage had, read by its key. */
 static enum outcome read_each(struct rig *r, struct cb_span expected)
 {
-    struct cb_buf one = CB_BUF_NULL;
-    const uint8_t *end = expected.ptr + expected.len;
-    for (const uint8_t *p = expected.ptr; p < end;) {
-        struct cb_span key = cb_span(p, 9);
-        cb_buf_clear(&one);
-        enum store_result result = store_read(r->store, key, &one, &r->err);
-        struct cb_span value = cb_buf_span(&one);
-        if (result == STORE_CORRUPT) {
-            return REFUSED;
-        }
-        if (result != STORE_OK || value.len + 11 > (size_t)(end - p) ||
-            memcmp(value.ptr, p + 10, value.len) != 0 || p[10 + value.len] != ';') {
-            return WRONG;
-        }
-        p += 11 + value.len;
+    char(*texts)[32] = cb_calloc(RECORDS, sizeof(*texts));
+    struct cb_span *keys = cb_calloc(RECORDS, sizeof(*keys));
+    struct cb_buf found = CB_BUF_NULL;
+    for (size_t i = 0; i < RECORDS; i++) {
+        (void)snprintf(texts[i], sizeof(texts[i]), "key%06zu", i);
+        keys[i] = cb_span_str(texts[i]);
     }
-    cb_buf_fini(&one);
-    return SAME_STATE;
+    enum store_result result =
+        store_read_many(r->store, keys, RECORDS, append_value, &found, &r->err);
+    bool is_same = result == STORE_OK && cb_span_eq(cb_buf_span(&found), expected);
+    cb_buf_fini(&found);
+    cb_free(keys);
+    cb_free(texts);
+    if (result == STORE_CORRUPT) {
+        return REFUSED;
+    }
+    return is_same ? SAME_STATE : WRONG;
 }
 
 static enum outcome load_damaged(struct rig *r, const struct image *img)
