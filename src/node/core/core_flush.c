@@ -153,7 +153,11 @@ static uint64_t due_ns(const struct core *c)
         s->background >= core_flush_background_max(c)) {
         return 0;
     }
-    return jsm_has_news(c->machine) ? s->last_ns + CORE_FLUSH_NS : s->since_ns + CORE_FLUSH_REST_NS;
+    if (jsm_has_urgent_news(c->machine)) {
+        return s->last_ns + CORE_FLUSH_NS;
+    }
+    return jsm_has_news(c->machine) ? s->last_ns + CORE_FLUSH_CHANGES_NS
+                                    : s->since_ns + CORE_FLUSH_REST_NS;
 }
 
 void core_flush_turn(struct core *c)

@@ -417,6 +417,8 @@ uint64_t jsm_dirty_bytes(const struct jsm *m);
  * (a session's numbers, its results, who waits, counters, the index) is worth no drain of its own:
  * the log has it, and it goes with the next one. */
 bool jsm_has_news(const struct jsm *m);
+/* Returns true if they include a put, or a restart of the cluster clock. */
+bool jsm_has_urgent_news(const struct jsm *m);
 /* Returns the number of such changes. */
 uint64_t jsm_news_count(const struct jsm *m);
 

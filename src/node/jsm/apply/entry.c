@@ -119,6 +119,7 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         return;
     case JSM_ITEM_CLOCK:
         m->clock_index = m->index;
+        m->has_urgent_news = true;
         m->n_news++; /* stored with the wall clock of now, which a replay could not tell */
         return;
     case JSM_ITEM_LEVEL:

@@ -101,6 +101,7 @@ void jsm_destroy(struct jsm *m)
     cb_pool_fini(&m->job_pool);
     cb_map_fini(&m->sessions_by_id);
     cb_map_fini(&m->loading_bodies);
+    cb_buf_fini(&m->loading_rows);
     cb_heap_fini(&m->due);
     cb_heap_fini(&m->delays);
     cb_buf_fini(&m->gone);

@@ -1,5 +1,6 @@
 #include "node/jsm/queue/job.h"
 
+#include "common/base/cb_sort.h"
 #include "node/jsm/queue/queue.h"
 #include "node/jsm/seam/seam.h"
 
@@ -61,6 +62,7 @@ void jsm_job_replace_body(struct jsm_job *j, struct cb_span bytes)
     CB_ASSERT(j->body->refs == 1);
     jsm_mark(m, &j->stored);
     m->dirty_bytes += bytes.len; /* the mark counted the old body */
+    m->has_urgent_news = true;
     drop_body(j);
     jsm_job_set_body(j, jsm_body_create(m, bytes), bytes);
     cb_buf_append(&m->replaced, &j->id, sizeof(j->id));
@@ -331,11 +333,52 @@ void jsm_job_complete_deferred(struct jsm_job *j, enum jsm_transition why)
     jsm_mark(j->tube->machine, &j->stored);
 }
 
+/* A copy of the key's first part saves the sort a cache miss for each comparison. */
+struct loaded_job {
+    uint64_t key;
+    struct jsm_job *job;
+};
+
+static int compare_loaded(const void *a, const void *b)
+{
+    const struct loaded_job *x = a;
+    const struct loaded_job *y = b;
+    if (x->key != y->key) {
+        return x->key < y->key ? -1 : 1;
+    }
+    return (x->job->id > y->job->id) - (x->job->id < y->job->id);
+}
+
+/* An insertion into the middle of a row moves half of its chunks, and one at its end moves none. */
+void jsm_jobs_finish_load(struct jsm *m)
+{
+    struct loaded_job *all = (void *)m->loading_rows.base;
+    size_t n = cb_buf_len(&m->loading_rows) / sizeof *all;
+    cb_sort(all, n, sizeof *all, compare_loaded);
+    for (size_t i = 0; i < n; i++) {
+        struct jsm_job *j = all[i].job;
+        if (jsm_job_is_deferred(j)) {
+            jsm_bulk_add_loaded(j);
+        } else {
+            jsm_row_insert(
+                j->stored_state == CB_STATE_DELAYED ? &j->tube->delayed : &j->tube->buried, j);
+        }
+    }
+    cb_buf_fini(&m->loading_rows);
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        jsm_tube_update_timer(m->tubes[i]);
+    }
+}
+
 void jsm_job_place(struct jsm_job *j, enum jsm_transition why, enum cb_state state)
 {
     CB_ASSERT(may_leave(why, NO_STATE));
     set_state(j, why, state);
-    if (why == JSM_BY_LOAD && jsm_job_is_deferred(j)) {
+    if (why == JSM_BY_LOAD && (state == CB_STATE_DELAYED || state == CB_STATE_BURIED)) {
+        const struct loaded_job loaded = {jsm_key_of(j).a, j};
+        count(j->tube, state, 1, 0);
+        cb_buf_append(&j->tube->machine->loading_rows, &loaded, sizeof loaded);
+    } else if (why == JSM_BY_LOAD && jsm_job_is_deferred(j)) {
         count(j->tube, state, 1, 0);
         jsm_bulk_add_loaded(j);
     } else {

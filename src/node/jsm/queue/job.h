@@ -80,6 +80,8 @@ void jsm_job_move(struct jsm_job *j, enum jsm_transition why, struct jsm_tube *t
 /* Gives a new job the state that it had elsewhere. The caller has set its deadline, seq and holder.
  * No waiting worker gets it. */
 void jsm_job_place(struct jsm_job *j, enum jsm_transition why, enum cb_state state);
+/* Puts the loaded jobs that are delayed or buried into their rows. */
+void jsm_jobs_finish_load(struct jsm *m);
 /* Returns a copy that reads as if the job had been placed. It is in no queue and no count. */
 struct jsm_job jsm_job_copy_in_state(const struct jsm_job *j, enum cb_state state);
 

@@ -114,10 +114,12 @@ struct jsm {
     struct jsm_stored **dirty;
     uint32_t n_dirty, dirty_cap;
     uint64_t dirty_bytes;
+    bool has_urgent_news;
     uint64_t n_news;              /* as jsm_news_count */
     struct cb_buf gone;           /* keys to delete, JSM_KEY_SIZE bytes each */
     uint64_t digest_work;         /* the sum of the stored records' hashes, less those in `gone` */
     uint64_t state_digest;        /* as of the last flush */
+    struct cb_buf loading_rows;   /* the delayed and buried jobs, until jsm_jobs_finish_load */
     struct cb_map loading_bodies; /* those without a job, until jsm_load_done */
 
 #define JSM_MACHINE_FIELD(feature, type, name) type name;

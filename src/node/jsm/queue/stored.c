@@ -65,6 +65,7 @@ void jsm_mark(struct jsm *m, struct jsm_stored *s)
     m->dirty[m->n_dirty++] = s;
     m->dirty_bytes += estimate(s);
     m->n_news += is_news(s);
+    m->has_urgent_news |= s->kind == JSM_RECORD_JOB && !s->in_store;
 }
 
 void jsm_record_delete_key(
@@ -109,6 +110,7 @@ void jsm_changes_clear(struct jsm *m)
     m->n_dirty = 0;
     m->dirty_bytes = 0;
     m->n_news = 0;
+    m->has_urgent_news = false;
     m->state_digest = m->digest_work;
 }
 
@@ -125,6 +127,11 @@ uint64_t jsm_news_count(const struct jsm *m)
 bool jsm_has_news(const struct jsm *m)
 {
     return m->n_news > 0;
+}
+
+bool jsm_has_urgent_news(const struct jsm *m)
+{
+    return m->has_urgent_news && jsm_has_news(m);
 }
 
 uint64_t jsm_state_digest(const struct jsm *m)

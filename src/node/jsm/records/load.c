@@ -160,6 +160,7 @@ static bool finish_bulk_operations(struct jsm *m)
 
 enum jsm_load_result jsm_load_done(struct jsm *m)
 {
+    jsm_jobs_finish_load(m);
     if (m->index == 0 || !jsm_load_order_tubes(m) || !are_jobs_complete(m) || !finish_sessions(m) ||
         !finish_bulk_operations(m) || !jsm_on_load_done(m)) {
         return JSM_LOAD_BAD_RECORD;

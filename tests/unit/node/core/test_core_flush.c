@@ -49,6 +49,25 @@ static void a_flush_is_committed_when_it_is_old(void **state)
     assert_int_equal(r->replica.durable, r->index);
 }
 
+static void a_change_of_a_stored_job_waits_longer_than_a_put(void **state)
+{
+    struct core_rig *r = *state;
+    begin(r);
+    put_and_turn(r, 10);
+    core_rig_advance(r, CORE_FLUSH_NS);
+    assert_int_equal(core_rig_store(r), 1);
+    uint64_t last_ns = r->mono_ns;
+    const struct jsm_item reserve = {.kind = JSM_ITEM_REQUEST,
+                                     .session = 1,
+                                     .number = ++r->requests,
+                                     .command = {.op = CB_OP_RESERVE, .conn = 1}};
+    core_rig_apply(r, core_rig_entry(r, &reserve, 1), true);
+    core_turn(r->core);
+    assert_int_equal(r->timers[CORE_TIMER_FLUSH], last_ns + CORE_FLUSH_CHANGES_NS);
+    put_and_turn(r, 10);
+    assert_int_equal(r->timers[CORE_TIMER_FLUSH], last_ns + CORE_FLUSH_NS);
+}
+
 static void a_timer_that_comes_early_is_set_again(void **state)
 {
     struct core_rig *r = *state;
@@ -331,6 +350,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(a_flush_is_committed_when_it_is_old),
+        T(a_change_of_a_stored_job_waits_longer_than_a_put),
         T(a_timer_that_comes_early_is_set_again),
         T(a_flush_is_committed_when_it_is_large),
         T(nothing_new_is_no_commit),
