@@ -47,7 +47,9 @@
  *      the end of an entry, steps_max of each kind.
  *   N. A tube with groups serves its waiters as in L. Its groups see a job that became ready in
  *      bulk (K) only after that job is settled: by a command that names it, or by a step that is
- *      left at the end of an entry. Kicks are settled before releases. */
+ *      left at the end of an entry. Kicks are settled before releases. From feature level 9 on, a
+ *      step of a kick takes its next job by id that needs no place in a group's order, if that is
+ *      among the next CB_KICK_SEARCH_MAX jobs of the tube. */
 #ifndef CB_TESTS_MODEL_MODEL_H
 #define CB_TESTS_MODEL_MODEL_H
 
@@ -228,6 +230,7 @@ struct model {
     struct model_release **releases; /* oldest first */
     struct model_settling *settling; /* oldest first */
     uint32_t n_releases, n_settling, n_unsettled;
+    uint64_t searched_bulk, searched_id; /* the oldest kick, and the last job that it has passed */
     uint64_t now, last_id, last_order, last_tube, dropped;
     struct model_tube **tubes;       /* in list order */
     struct model_job **jobs;         /* by id */

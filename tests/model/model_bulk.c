@@ -71,12 +71,33 @@ static struct model_job *next_released(const struct model *m, uint64_t bulk)
     return first;
 }
 
+/* `first` is the first unsettled job of the oldest kick. */
+static struct model_job *choose_kicked(struct model *m, struct model_job *first)
+{
+    if (m->searched_bulk != first->bulk) {
+        m->searched_bulk = first->bulk;
+        m->searched_id = 0;
+    }
+    uint32_t left = m->level >= JSM_LEVEL_KICK_ORDER ? CB_KICK_SEARCH_MAX : 0;
+    for (uint32_t i = 0; i < m->n_jobs && left > 0; i++) {
+        struct model_job *j = m->jobs[i];
+        if (j->tube == first->tube && j->id > m->searched_id) {
+            m->searched_id = j->id;
+            left--;
+            if (j->bulk == first->bulk && (j->group.len == 0 || j->place != 0)) {
+                return j;
+            }
+        }
+    }
+    return first;
+}
+
 void model_settle_some(struct model *m)
 {
     struct model_job *j;
     uint32_t left = m->allowance;
     for (; m->steps > 0 && left > 0 && (j = next_kicked(m, NULL, 0)) != NULL; m->steps--, left--) {
-        model_settle(m, j);
+        model_settle(m, choose_kicked(m, j));
     }
     for (; m->steps > 0 && left > 0 && m->n_settling > 0; m->steps--, left--) {
         j = next_released(m, m->settling[0].bulk);

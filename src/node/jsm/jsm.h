@@ -58,9 +58,10 @@ enum {
     JSM_LEVEL_OPERATOR, /* conditional operations, policies, the items from JSM_ITEM_OPERATION on */
     JSM_LEVEL_DELETE_HERE, /* deletes that are limited to the used tube */
     JSM_LEVEL_RENEWAL, /* a duplicate put renews an expiry; a shorter rate period applies at once */
-    JSM_LEVEL_RECEIPTS,  /* resend-window, groups, schedules and more; see jsm_rule.def */
-    JSM_LEVEL_ORDER,     /* order and resends survive lost connections; see jsm_rule.def */
-    JSM_LEVEL_ALLOWANCE, /* an entry can have a jsm_allowance; gates; see jsm_rule.def */
+    JSM_LEVEL_RECEIPTS,   /* resend-window, groups, schedules and more; see jsm_rule.def */
+    JSM_LEVEL_ORDER,      /* order and resends survive lost connections; see jsm_rule.def */
+    JSM_LEVEL_ALLOWANCE,  /* an entry can have a jsm_allowance; gates; see jsm_rule.def */
+    JSM_LEVEL_KICK_ORDER, /* a bulk kick updates its records in the order of their ids */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */

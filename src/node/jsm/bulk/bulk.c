@@ -96,8 +96,7 @@ static bool finish_one(struct jsm *m)
     }
     m->steps--;
     if (kick != NULL) {
-        struct jsm_bulk_kick *s = CB_CONTAINER(kick, struct jsm_bulk_kick, node);
-        jsm_bulk_kick_materialize(s, jsm_row_first(&s->row));
+        jsm_bulk_kick_step(CB_CONTAINER(kick, struct jsm_bulk_kick, node));
     } else {
         jsm_bulk_requeue_finish_step(r);
     }

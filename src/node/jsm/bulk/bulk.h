@@ -31,6 +31,7 @@ struct jsm_bulk_kick {
     uint64_t seq;
     struct jsm_key limit;
     uint64_t stamp_ns; /* as jsm_ask_kick_stamp returned at the kick */
+    uint64_t next_id;  /* where jsm_bulk_kick_step continues in the tube's catalog */
     uint8_t from;      /* enum cb_state */
     struct jsm_row row;
 };
@@ -84,6 +85,8 @@ void jsm_bulk_finish_some(struct jsm *m);
 void jsm_bulk_kick_start(struct jsm_tube *t, enum cb_state from, uint64_t n);
 /* Returns NULL if the job is in none. */
 struct jsm_bulk_kick *jsm_bulk_kick_of(const struct jsm_job *j);
+/* Materializes one job. The last one frees the bulk kick. */
+void jsm_bulk_kick_step(struct jsm_bulk_kick *s);
 void jsm_bulk_kick_materialize(struct jsm_bulk_kick *s, struct jsm_job *j);
 /* Materializes all jobs of the tube's smallest bulk kick, so that the tube can take another. */
 void jsm_bulk_kick_finish_smallest(struct jsm_tube *t);

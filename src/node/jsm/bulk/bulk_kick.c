@@ -76,6 +76,39 @@ void jsm_bulk_kick_materialize(struct jsm_bulk_kick *s, struct jsm_job *j)
     }
 }
 
+/* Returns the next of its jobs by id, or NULL if that is too far. The limit counts the tube's jobs,
+ * because the borders of the catalog's blocks differ between members. */
+static struct jsm_job *find_by_id(struct jsm_bulk_kick *s)
+{
+    const struct jsm_catalog *c = &s->tube->catalog;
+    unsigned passed = 0;
+    for (const struct jsm_block *b = jsm_catalog_seek(c, s->next_id); b != NULL;
+         b = jsm_catalog_block(c, b->link.next)) {
+        for (struct jsm_job *const *at = b->jobs; at < b->jobs + b->n_used; at++) {
+            if (*at == NULL || (*at)->id < s->next_id) {
+                continue;
+            }
+            s->next_id = (*at)->id + 1;
+            jsm_mark(s->tube->machine, &s->tube->stored);
+            if (jsm_bulk_kick_of(*at) == s && !jsm_ask_needs_kick_order(*at)) {
+                return *at;
+            }
+            if (++passed == CB_KICK_SEARCH_MAX) {
+                return NULL;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Neighbors by id share a page of the database. Jobs that are far apart do not, so any order will
+ * serve for those. */
+void jsm_bulk_kick_step(struct jsm_bulk_kick *s)
+{
+    struct jsm_job *j = jsm_has(s->tube->machine, JSM_RULE_KICK_BY_ID) ? find_by_id(s) : NULL;
+    jsm_bulk_kick_materialize(s, j != NULL ? j : jsm_row_first(&s->row));
+}
+
 void jsm_bulk_kick_finish_smallest(struct jsm_tube *t)
 {
     struct jsm_bulk_kick *smallest = CB_CONTAINER(t->bulk_kicks.next, struct jsm_bulk_kick, link);

@@ -6,12 +6,20 @@
 
 enum jsm_record_format jsm_record_format(const struct jsm *m)
 {
-    return !jsm_has(m, JSM_RULE_FORMAT_5)   ? JSM_FORMAT_CLOCK
-           : !jsm_has(m, JSM_RULE_FORMAT_6) ? JSM_FORMAT_LEVEL
-           : !jsm_has(m, JSM_RULE_FORMAT_7) ? JSM_FORMAT_LEASE
-           : !jsm_has(m, JSM_RULE_FORMAT_8) ? JSM_FORMAT_LOWERED_LIMITS
-           : !jsm_has(m, JSM_RULE_FORMAT_9) ? JSM_FORMAT_RECENT_PUTS
-                                            : JSM_FORMAT_GATES;
+    static const struct {
+        enum jsm_rule rule;
+        enum jsm_record_format without;
+    } formats[] = {
+        {JSM_RULE_FORMAT_5, JSM_FORMAT_CLOCK},       {JSM_RULE_FORMAT_6, JSM_FORMAT_LEVEL},
+        {JSM_RULE_FORMAT_7, JSM_FORMAT_LEASE},       {JSM_RULE_FORMAT_8, JSM_FORMAT_LOWERED_LIMITS},
+        {JSM_RULE_FORMAT_9, JSM_FORMAT_RECENT_PUTS}, {JSM_RULE_FORMAT_10, JSM_FORMAT_GATES},
+    };
+    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
+        if (!jsm_has(m, formats[i].rule)) {
+            return formats[i].without;
+        }
+    }
+    return JSM_FORMAT_NEWEST;
 }
 
 static void encode_globals(const struct jsm_stored *s, struct cb_buf *b)

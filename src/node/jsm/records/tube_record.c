@@ -4,8 +4,8 @@
 #include "node/jsm/records/records.h"
 
 enum { FLAG_UNMATCHED = 1, FLAG_RATE = 2, FLAG_KEPT_PAUSE = 4, FLAGS_ALL = 7 };
-/* Beside a bulk kick's state: its stamp follows. */
-enum { KICK_STAMPED = 0x80 };
+/* Beside a bulk kick's state: which of its optional fields follow. */
+enum { KICK_STAMPED = 0x80, KICK_POSITIONED = 0x40 };
 
 static const struct jsm_tube *as_tube(const struct jsm_stored *s)
 {
@@ -44,12 +44,16 @@ static void encode_tube_work(const struct jsm_tube *t, struct cb_buf *b)
     CB_LIST_FOREACH(it, &t->bulk_kicks)
     {
         const struct jsm_bulk_kick *s = CB_CONTAINER(it, const struct jsm_bulk_kick, link);
-        cb_put_u8(b, s->from | (s->stamp_ns != 0 ? KICK_STAMPED : 0));
+        cb_put_u8(b, s->from | (s->stamp_ns != 0 ? KICK_STAMPED : 0) |
+                         (s->next_id != 0 ? KICK_POSITIONED : 0));
         cb_put_varint(b, s->seq);
         cb_put_u64(b, s->limit.a);
         cb_put_varint(b, s->limit.b);
         if (s->stamp_ns != 0) {
             cb_put_varint(b, s->stamp_ns);
+        }
+        if (s->next_id != 0) {
+            cb_put_varint(b, s->next_id);
         }
     }
     if (t->rate != NULL) {
@@ -92,17 +96,25 @@ static uint64_t load_bulk_kick(struct jsm_load *l, struct jsm_tube *t, uint64_t 
 {
     struct cb_reader *r = &l->r;
     uint8_t first = cb_get_u8(r);
-    uint8_t from = first & (KICK_STAMPED - 1);
+    uint8_t from = first & (KICK_POSITIONED - 1);
+    bool has_stamp = (first & KICK_STAMPED) != 0;
+    bool has_position = (first & KICK_POSITIONED) != 0;
     uint64_t seq = cb_get_varint(r);
     bool may_have_stamp = from == CB_STATE_BURIED || jsm_has(l->m, JSM_RULE_KICK_RESTARTS_DELAYED);
     if ((from != CB_STATE_DELAYED && from != CB_STATE_BURIED) || seq <= last_seq ||
-        seq >= l->m->next_seq || (first != from && !may_have_stamp)) {
+        seq >= l->m->next_seq || (has_stamp && !may_have_stamp) ||
+        (has_position && !jsm_has(l->m, JSM_RULE_FORMAT_10))) {
         return 0;
     }
     struct jsm_bulk_kick *s = jsm_bulk_kick_create(t, (enum cb_state)from, seq);
     s->limit.a = cb_get_u64(r);
     s->limit.b = cb_get_varint_max(r, CB_ID_MAX);
-    s->stamp_ns = first != from ? cb_get_varint_max(r, l->m->now_ns) : 0;
+    if (has_stamp) {
+        s->stamp_ns = cb_get_varint_max(r, l->m->now_ns);
+    }
+    if (has_position) {
+        s->next_id = cb_get_varint_max(r, l->m->next_job_id);
+    }
     return seq;
 }
 

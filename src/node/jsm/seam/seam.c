@@ -511,6 +511,12 @@ uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum cb_state from)
     return jsm_expiry_kick_stamp(t, from);
 }
 
+/* Such a job gets its place in its group's order when it is materialized. */
+bool jsm_ask_needs_kick_order(const struct jsm_job *j)
+{
+    return jsm_group_name_of(j).len > 0 && jsm_group_place_of(j) == 0;
+}
+
 void jsm_on_job_kicked(struct jsm_job *j, uint64_t stamp_ns)
 {
     if (j->holder != NULL) {

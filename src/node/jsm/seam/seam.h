@@ -106,6 +106,8 @@ bool jsm_ask_to_reroute(struct jsm_job *j, enum jsm_transition why, uint64_t del
 
 /* Returns a stamp that jsm_on_job_kicked gets for jobs that are kicked now. */
 uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum cb_state from);
+/* Returns true if a bulk kick must materialize the job in the order in which it was kicked. */
+bool jsm_ask_needs_kick_order(const struct jsm_job *j);
 /* It is about to leave its state because of a kick, which may have been earlier. */
 void jsm_on_job_kicked(struct jsm_job *j, uint64_t stamp_ns);
 
