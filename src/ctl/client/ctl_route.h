@@ -8,7 +8,7 @@
 enum ctl_route { CTL_ROUTE_WAIT /* for a leader */, CTL_ROUTE_NODES, CTL_ROUTE_PROXY };
 
 enum ctl_work {
-    CTL_WORK_PUT,
+    CTL_WORK_PUT, /* or another command that only the beanstalkd protocol has */
     CTL_WORK_SHOW,
     CTL_WORK_PLAIN,     /* a change by id, a pause, or a kick of a tube */
     CTL_WORK_FORCE,     /* the same in a command that asks for the nodes */

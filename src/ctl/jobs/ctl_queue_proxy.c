@@ -100,6 +100,13 @@ bool by_proxy_change(struct ctl_queue *q, const struct jobs_change *c)
                : beanstalk_ask(p, "kick-job %" PRIu64, j->id) && take_reply(p, "KICKED", j);
 }
 
+/* Only the plain delete takes a job whose worker has lost its proxy. */
+bool by_proxy_delete_reserved(struct ctl_queue *q, struct seen_job *job)
+{
+    return beanstalk_ask(&q->proxy, "delete %" PRIu64, job->id) &&
+           take_reply(&q->proxy, "DELETED", job);
+}
+
 /* ---- one tube ---- */
 
 static bool use(struct ctl_queue *q, const char *tube)

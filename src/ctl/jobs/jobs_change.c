@@ -120,6 +120,21 @@ jobs_change_one(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job, s
     return seen.result;
 }
 
+/* The cluster lets any client delete an ordered job whose proxy has crashed, and refuses that for
+ * other reserved jobs. No row shows the difference, so this tries it. Returns JOBS_CHANGED, without
+ * an error, if the job needs force. */
+static enum jobs_result delete_abandoned(struct ctl_queue *q, const struct wire_job_row *job)
+{
+    struct seen_job seen = {.id = job->id};
+    /* A proxy does not report groups. */
+    bool may_be_ordered = job->place != 0 || ctl_route_choose(q->route) == CTL_ROUTE_PROXY;
+    if (!may_be_ordered || ctl_queue_route(q, CTL_WORK_PUT) != CTL_ROUTE_PROXY) {
+        cb_buf_clear(q->error);
+        return JOBS_CHANGED;
+    }
+    return by_proxy_delete_reserved(q, &seen) ? seen.result : JOBS_UNKNOWN;
+}
+
 enum jobs_result jobs_change_id(
     struct ctl_queue *q, enum cb_op op, uint64_t id, uint32_t state, struct jobs_change c)
 {
@@ -135,7 +150,13 @@ enum jobs_result jobs_change_id(
             return JOBS_CHANGED;
         }
         job.row.revision = CB_REVISION_FINAL;
-        enum jobs_result result = jobs_change_one(q, op, &job, c);
+        enum jobs_result result = JOBS_CHANGED;
+        if (op == CB_OP_JOB_DELETE && job.row.state == CB_STATE_RESERVED && !c.force) {
+            result = delete_abandoned(q, &job.row);
+        }
+        if (result == JOBS_CHANGED) {
+            result = jobs_change_one(q, op, &job, c);
+        }
         if (result == JOBS_DONE && job.row.state == CB_STATE_RESERVED) {
             fprintf(stderr,
                     "warning: job %" PRIu64 " was reserved; its worker may still be running it\n",

@@ -20,6 +20,7 @@ bool by_nodes_pause(struct ctl_queue *q, const char *tube, uint32_t seconds);
 
 bool by_proxy_read(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out);
 bool by_proxy_change(struct ctl_queue *q, const struct jobs_change *c);
+bool by_proxy_delete_reserved(struct ctl_queue *q, struct seen_job *job);
 bool by_proxy_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning);
 bool by_proxy_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n);
 

@@ -7,7 +7,7 @@ import random
 from cbtest import dashboard, releases, testing
 from cbtest.cluster import Cluster
 from cbtest.jobs import read_jobs
-from cbtest.testing import check, equal, say
+from cbtest.testing import check, equal, say, until
 
 STEPS = 15  # for each policy
 LONG_S = 9000
@@ -134,7 +134,26 @@ def selections_and_the_dashboard_need_no_proxy(options):
         equal(tool.json("jobs", "default")["jobs"], [], "the jobs left")
 
 
+def delete_takes_an_ordered_job_of_a_crashed_proxy(options):
+    with Cluster(options, "crashed", "--session-timeout=5m", proxies=2, tls=True) as c:
+        await_level(c)
+        tools = c.tool.using(c.via_nodes), c.tool.using(c.via_proxy, COOLBEANS_IDENTITY="none")
+        tools[0]("policy", "set", "default", "group=json:0", "ordered=yes")
+        with c.client() as client, c.client("p2") as worker:
+            *ordered, plain = (worker.put(body, ttr=LONG_S) for body in (b"[1]", b"[2]", b"no group"))
+            for job in *ordered, plain:
+                worker.reserve_job(job)
+            for tool in tools:
+                tool("delete", *ordered, plain, code=1)
+            equal(list(read_jobs(client, [*ordered, plain])), [*ordered, plain], "the jobs of a connected worker")
+            c.kill("p2")
+            for tool, job in zip(tools, ordered):
+                until("the job is deleted", 30, lambda: tool("delete", job, code=(0, 1)).returncode == 0)
+                tool("delete", plain, code=1)  # so the proxy's session has not expired meanwhile
+            equal(list(read_jobs(client, [*ordered, plain])), [plain], "the jobs left")
+
+
 if __name__ == "__main__":
     testing.main([both_routes_have_the_same_effect, older_releases_have_the_same_effect,
                   older_clusters_get_the_fallbacks, an_outage_selects_no_fallback,
-                  selections_and_the_dashboard_need_no_proxy])
+                  selections_and_the_dashboard_need_no_proxy, delete_takes_an_ordered_job_of_a_crashed_proxy])
