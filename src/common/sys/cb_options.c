@@ -129,6 +129,28 @@ static void put_scaled(uint64_t v, const struct unit *units, struct cb_buf *out)
     cb_buf_printf(out, "%llu%s", (unsigned long long)(v / best->factor), best->suffix);
 }
 
+static bool is_in_range(const struct cb_option *o, uint64_t v)
+{
+    return v >= o->min && (o->max == 0 || v <= o->max);
+}
+
+/* Names only durations that the option accepts. */
+static void put_duration_examples(const struct cb_option *o, struct cb_buf *error)
+{
+    static const uint64_t all[] = {500 * CB_NS_PER_MS, 30 * CB_NS_PER_S, 300 * CB_NS_PER_S,
+                                   3600 * CB_NS_PER_S};
+    const size_t count = sizeof(all) / sizeof(all[0]);
+    const char *before = " (such as ";
+    for (size_t i = 0; i < count; i++) {
+        if (is_in_range(o, all[i])) {
+            cb_buf_append_str(error, before);
+            put_scaled(all[i], duration_units, error);
+            cb_buf_append_str(error, i + 1 < count && is_in_range(o, all[i + 1]) ? "" : ")");
+            before = i + 2 < count && is_in_range(o, all[i + 2]) ? ", " : " or ";
+        }
+    }
+}
+
 static void put_range_error(const struct cb_option *o, const char *text, struct cb_buf *error)
 {
     const struct unit *units = units_of(o->kind);
@@ -147,7 +169,7 @@ static void put_range_error(const struct cb_option *o, const char *text, struct 
     if (o->kind == CB_OPTION_SIZE) {
         cb_buf_append_str(error, " (bytes, or such as 64k, 1.5g or 20GB; 1k is 1024)");
     } else if (o->kind == CB_OPTION_DURATION) {
-        cb_buf_append_str(error, " (such as 500ms, 30s, 5m or 1h)");
+        put_duration_examples(o, error);
     }
 }
 
@@ -156,7 +178,7 @@ static bool set_number(const struct cb_option *o, const char *text, void *at, st
     uint64_t v;
     bool ok = o->kind == CB_OPTION_DURATION ? cb_duration_parse_ns(cb_span_str(text), &v)
                                             : parse_scaled(text, o->kind, &v);
-    if (!ok || v < o->min || (o->max != 0 && v > o->max)) {
+    if (!ok || !is_in_range(o, v)) {
         put_range_error(o, text, error);
         return false;
     }

@@ -175,6 +175,21 @@ static void sizes_as_people_write_them(void **state)
     cb_buf_fini(&why);
 }
 
+static void a_refused_duration_gets_valid_examples(void **state)
+{
+    (void)state;
+    const struct cb_option row = {
+        .long_name = "t", .kind = CB_OPTION_DURATION, .min = CB_NS_PER_S, .max = 600 * CB_NS_PER_S};
+    struct cb_buf why = CB_BUF_NULL;
+    uint64_t ns;
+    assert_false(cb_option_set(&row, "x", &ns, &why));
+    cb_buf_append(&why, "", 1);
+    assert_non_null(strstr((const char *)why.base, "30s"));
+    assert_null(strstr((const char *)why.base, "500ms"));
+    assert_null(strstr((const char *)why.base, "1h"));
+    cb_buf_fini(&why);
+}
+
 static void too_many(void **state)
 {
     (void)state;
@@ -226,8 +241,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(defaults), cmocka_unit_test(values),
         cmocka_unit_test(errors),   cmocka_unit_test(sizes_as_people_write_them),
-        cmocka_unit_test(too_many), cmocka_unit_test(operands),
-        cmocka_unit_test(help),
+        cmocka_unit_test(too_many), cmocka_unit_test(a_refused_duration_gets_valid_examples),
+        cmocka_unit_test(operands), cmocka_unit_test(help),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
