@@ -4,3 +4,4 @@ cb_library(ctl_archive
           kick_order.c overdue.c scope.c
   LINK cb_base
   PRIVATE PkgConfig::ZLIB)
+target_compile_definitions(ctl_archive PRIVATE CB_VERSION="${PROJECT_VERSION}")

@@ -295,8 +295,10 @@ static bool read_magic(struct file *f)
     f->crc = crc32_z(0, start, sizeof(start));
     return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_GATES) ||
            CB_FAIL(f->error,
-                   "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12",
-                   f->name);
+                   "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12: it has "
+                   "backup format %" PRIu64 ", and release " CB_VERSION " reads formats 1 to %d; "
+                   "use the release that made the backup",
+                   f->name, f->stated_version, VERSION_GATES);
 }
 
 static bool read_part(struct file *f, struct cb_reader *out)
