@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/beanstalkd/go-beanstalk"
@@ -40,9 +41,13 @@ func work(conn *beanstalk.Conn) {
 		}
 		check(err)
 		if failure := sendEmail(string(body)); failure != nil {
-			_, err = errorTexts.Put(fmt.Appendf(nil, "error %d %v", id, failure), 0, 0, 0)
+			_, err := errorTexts.Put(fmt.Appendf(nil, "error %d %v", id, failure), 0, 0, 0)
 			check(err)
-			check(conn.Release(id, priority, 0))
+			stats, err := conn.StatsJob(id)
+			check(err)
+			pri, err := strconv.ParseUint(stats["pri"], 10, 32)
+			check(err)
+			check(conn.Release(id, uint32(pri), 0))
 		} else {
 			check(conn.Delete(id))
 		}

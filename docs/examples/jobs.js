@@ -18,7 +18,7 @@ async function main(command, text) {
 
     if (command === 'put') {
         await queue.use('emails')
-        console.log(`put ${await queue.put(text, { ttr: 60 })}`)
+        console.log(`put ${await queue.put(text, { priority: 1024, ttr: 60 })}`)
         return queue.disconnect()
     }
 
@@ -33,7 +33,8 @@ async function main(command, text) {
             await queue.use('coolbeans.errors')
             await queue.put(`error ${job.id} ${error.message}`)
             await queue.use('emails')
-            await queue.release(job.id, { delay: 0 }) // the tube's policy delays and limits the retries
+            const priority = Number(/^pri: (\d+)/m.exec(await queue.statsJob(job.id))[1])
+            await queue.release(job.id, { priority, delay: 0 }) // the tube's policy delays and limits the retries
             continue
         }
         await queue.delete(job.id)

@@ -37,7 +37,7 @@ while (true) {
         $queue->useTube('coolbeans.errors');
         $queue->put("error {$job->getId()} {$e->getMessage()}");
         $queue->useTube('emails');
-        $queue->release($job); // the tube's policy delays and limits the retries
+        $queue->release($job, (int) $queue->statsJob($job)['pri']); // the tube's policy delays and limits the retries
         continue;
     }
     $queue->delete($job);
