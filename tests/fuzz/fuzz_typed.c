@@ -83,6 +83,10 @@ static void try_time(struct cb_span in)
     struct cb_buf error = CB_BUF_NULL;
     uint64_t ms;
     CB_ASSERT(ctl_time_read(text, in.len % 2 == 0, &ms, &error) ? ms > 0 : cb_buf_len(&error) > 0);
+    cb_buf_clear(&error);
+    struct ctl_age age;
+    CB_ASSERT(ctl_time_read_age(text, &age, &error) ? age.at_ms == 0 || age.duration_ms == 0
+                                                    : cb_buf_len(&error) > 0);
     cb_buf_fini(&error);
     cb_free(text);
 }

@@ -1,6 +1,7 @@
 #include "ctl/cli/ctl_time.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -12,6 +13,7 @@
 
 #define UNIX_TIME_MIN 1000000000
 #define UNIX_TIME_END 10000000000 /* a longer number is milliseconds, or a date with a time */
+#define YEAR_2101_MS UINT64_C(4133980800000)
 
 /* Returns the earlier or the later moment of a local time, which differ in an hour that repeats. */
 static time_t local_time(struct tm fields, bool is_end)
@@ -80,6 +82,24 @@ static bool read_date(const char *text, bool is_end, uint64_t *ms)
     return true;
 }
 
+/* Returns 0 unless the text has only digits. */
+static uint64_t bare_number(const char *text)
+{
+    return text[strspn(text, "0123456789")] == '\0' ? strtoull(text, NULL, 10) : 0;
+}
+
+static bool is_unix_time(uint64_t number)
+{
+    return number >= UNIX_TIME_MIN && number < UNIX_TIME_END;
+}
+
+static bool fail_to_read(const char *text, const char *duration, struct cb_buf *error)
+{
+    cb_buf_append_str(error, "invalid time '");
+    ctl_text_preview(error, cb_span_str(text), 0, CTL_TYPED_MAX);
+    return CB_FAIL(error, "'; give %s such as 2h, or a time such as '2026-03-01 14:30'", duration);
+}
+
 bool ctl_time_read(const char *text, bool is_end, uint64_t *ms, struct cb_buf *error)
 {
     uint64_t ago_ns;
@@ -87,16 +107,51 @@ bool ctl_time_read(const char *text, bool is_end, uint64_t *ms, struct cb_buf *e
     if (text == NULL || read_date(text, is_end, ms)) {
         return true;
     }
-    uint64_t number = text[strspn(text, "0123456789")] == '\0' ? strtoull(text, NULL, 10) : 0;
-    if (number >= UNIX_TIME_MIN && number < UNIX_TIME_END) {
+    uint64_t number = bare_number(text);
+    if (is_unix_time(number)) {
         *ms = number * 1000 + (is_end ? 999 : 0);
     } else if (number < UNIX_TIME_MIN && cb_duration_parse_ns(cb_span_str(text), &ago_ns)) {
         *ms = cb_max(cb_excess(cb_clock_wall_ns(cb_clock_system()), ago_ns) / CB_NS_PER_MS, 1);
     } else {
-        cb_buf_append_str(error, "invalid time '");
-        ctl_text_preview(error, cb_span_str(text), 0, CTL_TYPED_MAX);
-        return CB_FAIL(error,
-                       "'; give a duration such as 2h, or a time such as '2026-03-01 14:30'");
+        return fail_to_read(text, "a duration", error);
     }
+    return true;
+}
+
+static bool fail_as_ambiguous(uint64_t number, uint64_t at_ms, struct cb_buf *error)
+{
+    const time_t seconds = (time_t)(at_ms / 1000);
+    struct tm fields = {0};
+    char date[40];
+    (void)localtime_r(&seconds, &fields);
+    (void)strftime(date, sizeof(date), "%F %T %z", &fields);
+    return CB_FAIL(error,
+                   "%" PRIu64 " can be a time or a duration; write '%s' for the time, or %" PRIu64
+                   "s for the duration",
+                   number, date, number);
+}
+
+bool ctl_time_read_age(const char *text, struct ctl_age *out, struct cb_buf *error)
+{
+    uint64_t at_ms, seconds;
+    *out = (struct ctl_age){0};
+    if (text == NULL) {
+        return true;
+    }
+    uint64_t number = bare_number(text);
+    if (!read_date(text, false, &at_ms)) {
+        at_ms = is_unix_time(number) ? number * 1000 : 0;
+    }
+    if (at_ms != 0 && number == 0) {
+        out->at_ms = at_ms;
+        return true;
+    }
+    if (at_ms != 0 && at_ms < YEAR_2101_MS) { /* no number is read as a time before 2000 */
+        return fail_as_ambiguous(number, at_ms, error);
+    }
+    if (!cb_duration_parse_s(cb_span_str(text), &seconds) || seconds > UINT32_MAX) {
+        return fail_to_read(text, "whole seconds below 2^32,", error);
+    }
+    out->duration_ms = seconds * 1000;
     return true;
 }

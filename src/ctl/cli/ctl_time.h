@@ -1,4 +1,4 @@
-/* Reads the times that users give to --since and --until (docs/reference/history.md).
+/* Reads the times by which users select jobs (docs/reference/jobs.md).
  *
  * Owns:     nothing.
  * Threads:  any. */
@@ -9,5 +9,15 @@
 
 /* Sets `*ms` to a Unix time, or to 0 for NULL. The end of a range takes the latest meaning. */
 CB_MUST_USE bool ctl_time_read(const char *text, bool is_end, uint64_t *ms, struct cb_buf *error);
+
+/* An argument of --older-than or --newer-than. At most one field is not 0. */
+struct ctl_age {
+    uint64_t duration_ms;
+    uint64_t at_ms; /* the Unix time of a written date */
+};
+
+/* Reads whole seconds, or a written date. Refuses a number that ctl_time_read takes for a time of
+ * this century: as a duration it would select other jobs. NULL gives zeros. */
+CB_MUST_USE bool ctl_time_read_age(const char *text, struct ctl_age *out, struct cb_buf *error);
 
 #endif

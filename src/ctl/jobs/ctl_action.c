@@ -54,8 +54,9 @@ add(struct ctl_action *a, const struct wire_job_row *job, const char *tube, bool
 struct listing {
     struct ctl_action *action;
     const struct ctl_selection *selection;
+    const struct ctl_queue *queue;
     bool is_in_namespace;
-    struct ctl_policies policies; /* only for a selection by age */
+    struct ctl_policies policies; /* only for a selection by time */
 };
 
 /* A dead letter keeps its key, and an older leader reports none, so there the policy decides. */
@@ -81,11 +82,12 @@ static void choose(void *data, const struct wire_job_row *job)
         return;
     }
     bool can_change = jobs_can_change(op_for(a, job), job);
-    if (can_change && s->filter.has_age && !has_left && may_hold_newer_put(l, job)) {
+    if (can_change && s->filter.has_time && !has_left && may_hold_newer_put(l, job)) {
         a->with_key++;
     } else if (can_change) {
         add(a, job, s->tube,
             a->spares_planned || s->state != 0 || s->condition != CB_CONDITION_NONE);
+        a->recent += ctl_filter_is_recent(&s->filter, job, l->queue->page_ms);
     } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
         bool is_outside = l->is_in_namespace && job->cause != CB_CAUSE_EXCEPTION;
@@ -147,8 +149,9 @@ bool ctl_action_list(struct ctl_action *a,
     bool ok =
         a->from != 0 || (prepare(a, q, &s) && ctl_queue_check_selection(q, &s, &row, &a->below_id));
     s.filter.below_id = a->below_id;
-    struct listing l = {.action = a, .selection = &s, .is_in_namespace = q->targets->ns != NULL};
-    ok = ok && (!s.filter.has_age || ctl_policies_read(q->leader, &l.policies)) &&
+    struct listing l = {
+        .action = a, .selection = &s, .queue = q, .is_in_namespace = q->targets->ns != NULL};
+    ok = ok && (!s.filter.has_time || ctl_policies_read(q->leader, &l.policies)) &&
          ctl_queue_grep(q, &query, &s.filter, UINT64_MAX, choose, &l);
     ctl_policies_fini(&l.policies);
     a->from = query.from;

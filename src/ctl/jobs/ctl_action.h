@@ -21,6 +21,7 @@ struct ctl_action {
 
     uint64_t count, tried, done;              /* jobs that were listed, sent, and changed */
     uint64_t dead_letters, retrying, delayed; /* of the listed jobs */
+    uint64_t recent;   /* of the listed jobs, as ctl_filter_is_recent defines it */
     uint64_t with_key; /* left out, because their age may not be that of their work */
     /* Failed jobs that cannot be redriven: only Symfony can, or a namespace hides their origin. */
     uint64_t of_symfony, from_outside;

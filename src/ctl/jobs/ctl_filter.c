@@ -3,6 +3,9 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "common/base/cb_condition.h"
+#include "common/base/cb_extras.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "ctl/client/ctl_policy_path.h"
 #include "ctl/jobs/ctl_body.h"
@@ -59,6 +62,49 @@ struct wire_job_query ctl_selection_query(const struct ctl_selection *s)
 bool ctl_filter_needs_bodies(const struct ctl_filter *f)
 {
     return f->grep[0] != NULL || f->n_fields > 0 || f->accepts != NULL || f->schedule != NULL;
+}
+
+static bool is_within(struct ctl_period p, uint64_t at_ms)
+{
+    return at_ms >= p.since_ms && (p.until_ms == 0 || at_ms <= p.until_ms);
+}
+
+enum ctl_time_match
+ctl_filter_match_times(const struct ctl_filter *f, const struct wire_job_row *job, uint64_t now_ms)
+{
+    /* An older leader ignores `age_below_ms`. */
+    if ((f->age_below_ms != 0 && job->age_ms >= f->age_below_ms) ||
+        !is_within(f->put, cb_excess(now_ms, job->age_ms))) {
+        return CTL_TIME_DIFFERS;
+    }
+    if (ctl_period_is_set(f->failed) && job->cause_ago_ms == 0) {
+        return CTL_TIME_UNKNOWN;
+    }
+    return is_within(f->failed, cb_excess(now_ms, job->cause_ago_ms)) ? CTL_TIME_MATCHES
+                                                                      : CTL_TIME_DIFFERS;
+}
+
+/* Returns the age at which the job last became due, or will. */
+static uint64_t last_due_age_ms(const struct wire_job_row *job)
+{
+    uint64_t delay_ms = job->delay * 1000;
+    bool was_released = job->cause == CB_FAILURE_RELEASE || job->cause == CB_CAUSE_POSTPONED;
+    /* A dead letter is ready at once, whatever the delay of its last release. */
+    if (was_released && job->cause_ago_ms != 0 && job->origin.len == 0) {
+        return cb_excess(job->age_ms, job->cause_ago_ms) + delay_ms;
+    }
+    return job->due_age_ms != 0 ? job->due_age_ms : delay_ms; /* 0.2.0 sends none */
+}
+
+bool ctl_filter_is_recent(const struct ctl_filter *f,
+                          const struct wire_job_row *job,
+                          uint64_t now_ms)
+{
+    uint64_t old_ms = f->put.until_ms != 0 ? cb_excess(now_ms, f->put.until_ms) : f->min_age_ms;
+    uint64_t due_age_ms = last_due_age_ms(job);
+    bool has_failed = job->cause_ago_ms != 0 && job->cause != CB_CAUSE_POSTPONED;
+    return (has_failed && job->cause_ago_ms < old_ms) ||
+           (due_age_ms <= job->age_ms && job->age_ms - due_age_ms < old_ms);
 }
 
 static bool is_never_escaped(int c)

@@ -1,5 +1,6 @@
-/* Selects jobs by their group and their body. The tool compares bodies itself, so that no release
- * of a node can ignore that part of a filter. ctl_queue.c refuses a leader that ignores the group.
+/* Selects jobs by their group, their times and their body. The tool compares times and bodies
+ * itself, so that no release of a node can ignore those parts of a filter. ctl_queue.c refuses a
+ * leader that ignores the group.
  *
  * Owns:     nothing; its texts are borrowed. A zeroed filter selects every job.
  * Threads:  any. */
@@ -17,6 +18,16 @@ struct ctl_filter_field {
     const char *text; /* borrowed; it can also be a framework's argument */
 };
 
+/* Unix times, both included. 0 leaves that end open. */
+struct ctl_period {
+    uint64_t since_ms, until_ms;
+};
+
+static inline bool ctl_period_is_set(struct ctl_period p)
+{
+    return p.since_ms != 0 || p.until_ms != 0;
+}
+
 /* A job must match all parts. */
 struct ctl_filter {
     const char *group;    /* NULL: any */
@@ -26,7 +37,8 @@ struct ctl_filter {
     size_t n_fields;
     struct ctl_filter_field or_field;  /* if set, a job with this field needs no match of `grep` */
     uint64_t min_age_ms, age_below_ms; /* since the first put; 0: any */
-    bool has_age;                      /* one of these was given */
+    struct ctl_period put, failed;     /* of the first put, and of the last failure */
+    bool has_time;                     /* one of these four was given, if only as an age of 0 */
     uint64_t below_id; /* 0: any. It ends a listing from the oldest job while producers continue. */
     /* NULL: any. It gets a listed job with its body and its error text. */
     bool (*accepts)(const void *data, const struct wire_job_row *job);
@@ -50,6 +62,17 @@ struct wire_job_query ctl_selection_query(const struct ctl_selection *s);
 const char *ctl_filter_parse_field(struct ctl_filter_field *field, const char *text);
 const char *ctl_filter_add_field(struct ctl_filter *f, const char *text);
 bool ctl_filter_needs_bodies(const struct ctl_filter *f);
+
+enum ctl_time_match { CTL_TIME_MATCHES, CTL_TIME_DIFFERS, CTL_TIME_UNKNOWN /* of the failure */ };
+
+/* For both, `now_ms` is the Unix time up to which the row's ages count. */
+enum ctl_time_match
+ctl_filter_match_times(const struct ctl_filter *f, const struct wire_job_row *job, uint64_t now_ms);
+/* Returns true if the filter selects old jobs, and this one failed or became due more recently. */
+bool ctl_filter_is_recent(const struct ctl_filter *f,
+                          const struct wire_job_row *job,
+                          uint64_t now_ms);
+
 /* Takes the next part of a searched text that every matching job has literally, however its body
  * is escaped. Returns an empty span at the end. */
 struct cb_span ctl_filter_take_literal(struct cb_span *text);

@@ -263,8 +263,12 @@ static bool visit_page(struct ctl_queue *q,
     struct wire_job_query sent = *query;
     bool needs_bodies = ctl_filter_needs_bodies(filter);
     sent.body_bytes = needs_bodies ? CB_JOB_SIZE_MAX : query->body_bytes;
-    bool ok = ctl_queue_page(
-        q, sent, needs_bodies || filter->age_below_ms != 0 ? UINT64_MAX : *limit, &page);
+    bool ok =
+        ctl_queue_page(q, sent, needs_bodies || filter->has_time ? UINT64_MAX : *limit, &page);
+    /* Each page has its own time, so that a period does not drift during a long listing. */
+    q->page_ms =
+        (q->backup != NULL ? pages_taken_ns(q->backup) : cb_clock_wall_ns(cb_clock_system())) /
+        CB_NS_PER_MS;
     bool adds_errors =
         q->backup == NULL && (query->condition != CB_CONDITION_NONE || filter->accepts != NULL ||
                               (filter->searches_errors && filter->grep[0] != NULL));
@@ -279,13 +283,18 @@ static bool visit_page(struct ctl_queue *q,
                                       filter->schedule, is_run, q->error));
     uint64_t below_id = filter->below_id != 0 ? filter->below_id : UINT64_MAX;
     uint32_t i = 0;
-    /* An older leader ignores `age_below_ms`. */
     for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
-        if (job->id < below_id && (filter->schedule == NULL || is_run[i]) &&
-            (filter->age_below_ms == 0 || job->age_ms < filter->age_below_ms) &&
-            ctl_filter_matches(filter, job->body, job->size, job->error) &&
-            (filter->accepts == NULL || filter->accepts(filter->data, job))) {
+        enum ctl_time_match times = ctl_filter_match_times(filter, job, q->page_ms);
+        if (times == CTL_TIME_DIFFERS) {
+            continue;
+        }
+        bool matches = job->id < below_id && (filter->schedule == NULL || is_run[i]) &&
+                       ctl_filter_matches(filter, job->body, job->size, job->error) &&
+                       (filter->accepts == NULL || filter->accepts(filter->data, job));
+        if (matches && times == CTL_TIME_UNKNOWN) {
+            q->undated++;
+        } else if (matches) {
             job->body.len = cb_min(job->body.len, query->body_bytes);
             visit(data, job);
             --*limit;

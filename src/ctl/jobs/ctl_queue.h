@@ -30,6 +30,8 @@ struct ctl_queue {
     struct ctl_history *history;  /* NULL until it is needed */
     uint64_t searched;            /* jobs that the current listing has read */
     uint64_t unsearched;    /* jobs that a search has passed over, whose error text may be lost */
+    uint64_t undated;       /* jobs that a listing has passed over, whose failure has no time */
+    uint64_t page_ms;       /* the Unix time up to which the ages of the visited jobs count */
     uint64_t cluster;       /* nodes of another cluster refuse requests that carry this id */
     uint64_t list_until_ns; /* a listing stops early at this monotonic time; 0: never */
     struct cb_buf *error;

@@ -12,6 +12,7 @@ struct pages {
     struct jsm *machine;
     struct cb_buf *error;
     struct cb_buf reply;
+    uint64_t taken_ns;
     bool has_failed; /* to read a body */
 };
 
@@ -31,6 +32,7 @@ struct pages *pages_open(const char *file, const char *ns, struct cb_buf *error)
     b.evicts_bodies = ftello(in) == 0; /* a pipe cannot be read again */
     bool ok = sink->end(sink, archive_reader_read(p->reader, sink));
     p->machine = b.machine;
+    p->taken_ns = b.now_ns;
     if (!ok) {
         pages_close(p);
     }
@@ -76,6 +78,11 @@ bool pages_call(struct pages *p, const char *method, struct cb_span request, str
     }
     *reply = cb_buf_span(&p->reply);
     return true;
+}
+
+uint64_t pages_taken_ns(const struct pages *p)
+{
+    return p->taken_ns;
 }
 
 void pages_close(struct pages *p)

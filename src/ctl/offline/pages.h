@@ -16,6 +16,8 @@ struct pages *pages_open(const char *file, const char *ns, struct cb_buf *error)
 /* ListTubes or ListJobs. `*reply` is borrowed until the next call. */
 CB_MUST_USE bool
 pages_call(struct pages *p, const char *method, struct cb_span request, struct cb_span *reply);
+/* Returns the Unix time of the backup, up to which its jobs' ages count. */
+uint64_t pages_taken_ns(const struct pages *p);
 /* NULL is none. */
 void pages_close(struct pages *p);
 

@@ -184,6 +184,9 @@ def jobs_and_schedules(options):
         r.follow("jobs.md#stop-one-tenants-flood", 2)
         r.follow("reference/cli.md#which-cluster-a-command-uses", replace={"17": str(other)})
         equal(read_jobs(r.client, [other]), {}, "the deleted job")
+        for _ in range(2):
+            r.client.bury(r.client.reserve_job(r.put("invoices", b"x"))[0])
+        check("redrove 2 " in r.follow("jobs.md#recover-from-a-bad-deployment"), "the jobs that have failed since")
         address = re.search(r"http://(\S+)", r.follow("jobs.md#use-the-dashboard"))[1]
         equal(http_get(address, "")[0], 200, "the dashboard")
         r.follow("schedules.md#set-a-nightly-job")

@@ -70,6 +70,11 @@ def bad_input(tool, _client):
     for words in (["clear", "mail", "--yes", "--older-than=0"], ["bury", "mail", "--newer-than=1h", "--state=any"],
                   ["kick", "mail", "--older-than=1h"], ["clear", "mail", "--yes", "--failed", "--newer-than=0"],
                   ["clear", "mail", "--yes", "--grep=", "--grep=x"], ["jobs", "--finished", "--newer-than=1h"],
+                  ["clear", "mail", "--yes", "--state=ready", "--newer-than=1772375400"],
+                  ["clear", "mail", "--yes", "--state=ready", "--newer-than=2100-01-01"],
+                  ["clear", "mail", "--yes", "--state=buried", "--until=1h"], ["kick", "1", "--since=1h"],
+                  ["jobs", "mail", "--since=1h"], ["jobs", "--finished", "--older-than=2026-03-01"],
+                  ["redrive", "--id=1", "--until=1h"],
                   ["redrive"], ["redrive", "mail", "--id=1"], ["redrive", "--id=x"]):
         tool(*words, code=2)
     tool.refuses("there is no tube nosuch", "jobs", "nosuch")

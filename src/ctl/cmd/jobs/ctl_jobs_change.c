@@ -206,7 +206,8 @@ const struct cli_command cmd_delete = {
 };
 
 static const struct cb_option bury_flags[] = {
-    SELECTION_FLAGS(change_options, "of the selected jobs, only the ready or the delayed ones"),
+    SELECTION_ACTION_FLAGS(change_options,
+                           "of the selected jobs, only the ready or the delayed ones"),
     FORCE_FLAG,
 };
 
@@ -235,7 +236,8 @@ static const struct cb_option kick_flags[] = {
      .max = UINT32_MAX, .help = "kick at most N jobs"},
     {CLI_OPTION(change_options, tube, "tube", STRING, "TUBE"),
      .help = "the tube, if its name looks like an id"},
-    SELECTION_FLAGS(change_options, "only buried or delayed jobs (default for a tube: buried)"),
+    SELECTION_ACTION_FLAGS(change_options,
+                           "only buried or delayed jobs (default for a tube: buried)"),
     FORCE_FLAG,
 };
 
@@ -260,62 +262,82 @@ const struct cli_command cmd_kick = {
 
 /* ---- pause ---- */
 
-static bool pause_tube(struct cli *cli, const char *tube, uint32_t seconds)
+struct pause_options {
+    struct cb_option_list groups;
+};
+
+/* Appends "emails", or "the group acme of emails". */
+static void name_paused(struct cb_buf *out, const char *tube, const char *group)
 {
-    struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    const char *warning = NULL;
-    bool ok = q != NULL && jobs_pause(q, tube, seconds, &warning);
-    if (ok && warning != NULL) {
-        fprintf(stderr, "warning: %s: %s\n", tube, warning);
+    if (group != NULL) {
+        cb_buf_append_str(out, "the group ");
+        ctl_text_escape(out, cb_group_name(cb_span_str(group), (uint8_t[CB_GROUP_NAME_MAX]){0}),
+                        SIZE_MAX);
+        cb_buf_append_str(out, " of ");
     }
-    return ok;
+    cb_buf_append_str(out, tube);
 }
 
-static bool pause_group(struct cli *cli, const char *tube, const char *group, uint32_t seconds)
+/* Pauses the tube if `group` is NULL. */
+static bool pause_one(struct cli *cli, struct ctl_queue *q, const char *group, uint32_t seconds)
 {
-    cli->needs = CLI_NODES;
-    struct ctl_queue *q = ctl_queue_open(cli, NULL);
+    const char *tube = cli->operands[0];
     struct jobs_warnings warnings = {0};
-    bool ok = q != NULL && jobs_pause_group(q, tube, group, seconds, &warnings);
-    for (unsigned i = 0; ok && i < warnings.n; i++) {
-        fprintf(stderr, "warning: %s: %s\n", tube, warnings.lines[i]);
+    bool ok;
+    if (group != NULL) {
+        ok = jobs_pause_group(q, tube, group, seconds, &warnings);
+    } else {
+        ok = jobs_pause(q, tube, seconds, &warnings.lines[0]);
+        warnings.n = warnings.lines[0] != NULL;
     }
+    struct cb_buf name = CB_BUF_NULL;
+    name_paused(&name, tube, group);
+    for (unsigned i = 0; ok && i < warnings.n; i++) {
+        fprintf(stderr, "warning: %.*s: %s\n", CTL_TEXT(cb_buf_span(&name)), warnings.lines[i]);
+    }
+    if (ok && !cli->json) {
+        cb_buf_printf(&cli->out, "%s %.*s%s%s\n", seconds > 0 ? "paused" : "resumed",
+                      CTL_TEXT(cb_buf_span(&name)), seconds > 0 ? " for " : "",
+                      seconds > 0 ? ctl_text_time((uint64_t)seconds * 1000).text : "");
+        cli_flush(cli);
+    }
+    cb_buf_fini(&name);
     return ok;
 }
 
 static enum cli_exit run_pause(struct cli *cli)
 {
-    const char *tube = cli->operands[0];
+    const struct cb_option_list *groups = &((const struct pause_options *)cli->options)->groups;
     uint32_t seconds;
     if (!ctl_text_check_tube(cli->operands[0], &cli->error) ||
         !ctl_text_read_seconds(cli->operands[1], &seconds, &cli->error)) {
         return CLI_USAGE;
     }
-    const char *group = ((const struct change_options *)cli->options)->selection.group;
-    if (group != NULL ? !pause_group(cli, tube, group, seconds) : !pause_tube(cli, tube, seconds)) {
+    if (groups->len > 0) {
+        cli->needs = CLI_NODES;
+    }
+    struct ctl_queue *q = ctl_queue_open(cli, NULL);
+    if (q == NULL || (groups->len == 0 && !pause_one(cli, q, NULL, seconds))) {
         return CLI_FAILED;
     }
-    uint64_t ms = (uint64_t)seconds * 1000;
+    for (size_t i = 0; i < groups->len; i++) {
+        if (!pause_one(cli, q, groups->items[i], seconds)) {
+            if (i > 0) {
+                cb_buf_printf(&cli->error, ". It took effect for the first %zu of %zu groups", i,
+                              groups->len);
+            }
+            return CLI_FAILED;
+        }
+    }
     if (cli->json) {
-        cli_print_json(cli, ctl_json_count("pause_left_ms", ms));
-        return CLI_DONE;
+        cli_print_json(cli, ctl_json_count("pause_left_ms", (uint64_t)seconds * 1000));
     }
-    cb_buf_append_str(&cli->out, seconds > 0 ? "paused " : "resumed ");
-    if (group != NULL) {
-        cb_buf_append_str(&cli->out, "the group ");
-        ctl_text_escape(&cli->out,
-                        cb_group_name(cb_span_str(group), (uint8_t[CB_GROUP_NAME_MAX]){0}),
-                        SIZE_MAX);
-        cb_buf_append_str(&cli->out, " of ");
-    }
-    cb_buf_printf(&cli->out, "%s%s%s\n", tube, seconds > 0 ? " for " : "",
-                  seconds > 0 ? ctl_text_time(ms).text : "");
     return CLI_DONE;
 }
 
 static const struct cb_option pause_flags[] = {
-    {CLI_OPTION(change_options, selection.group, "group", STRING, "VALUE"),
-     .help = "only the jobs of this group; needs access to the nodes"},
+    {CLI_OPTION(pause_options, groups, "group", LIST, "VALUE"),
+     .help = "only the jobs of this group; can be repeated, and needs access to the nodes"},
 };
 
 const struct cli_command cmd_pause = {
@@ -335,7 +357,7 @@ const struct cli_command cmd_pause = {
     .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_PREFERS_NODES,
     .timeout = "5s",
     .has_json = true,
-    CLI_OPTIONS(change_options, pause_flags),
+    CLI_OPTIONS(pause_options, pause_flags),
     .run = run_pause,
 };
 
@@ -351,7 +373,7 @@ static enum cli_exit run_clear(struct cli *cli)
 }
 
 static const struct cb_option clear_flags[] = {
-    SELECTION_FLAGS(change_options, "only ready, delayed or buried jobs"),
+    SELECTION_ACTION_FLAGS(change_options, "only ready, delayed or buried jobs"),
 };
 
 const struct cli_command cmd_clear = {
@@ -364,7 +386,7 @@ const struct cli_command cmd_clear = {
                    "those. Keeps a job that is reserved by then, has left the given state, or was "
                    "updated by a put.",
     .examples = "coolbeans clear emails --state buried\n"
-                "coolbeans clear emails --failed --older-than 7d\n"
+                "coolbeans clear emails --failed --until 7d\n"
                 "coolbeans clear exports --where tenant=7",
     .effect = CLI_CHANGES,
     .scope = CLI_SCOPED,

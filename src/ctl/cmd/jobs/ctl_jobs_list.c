@@ -5,7 +5,6 @@
 #include "common/base/cb_math.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/cli/ctl_time.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/cmd/jobs/finished.h"
 #include "ctl/cmd/jobs/selection.h"
@@ -18,7 +17,7 @@
 #include "ctl/jobs/ctl_record.h"
 
 struct list_options {
-    const char *backup, *sort, *since, *until, *schedule;
+    const char *backup, *sort, *schedule;
     struct selection_options selection;
     uint64_t limit, from, priority, body_bytes;
     bool raw, activity, finished;
@@ -303,8 +302,10 @@ static bool read_query(struct cli *cli, struct ctl_selection *s, struct wire_job
 static const char *find_conflict(const struct list_options *o, const struct wire_job_query *query)
 {
     bool has_tube = query->tube[0] != '\0', has_condition = query->condition != CB_CONDITION_NONE;
-    return o->since != NULL || o->until != NULL ? "--since and --until need --finished"
-           : o->schedule != NULL && o->backup != NULL
+    if (!has_condition && (o->selection.since != NULL || o->selection.until != NULL)) {
+        return "--since and --until need --failed, --retrying or --finished";
+    }
+    return o->schedule != NULL && o->backup != NULL
                ? "--schedule needs the history, which no backup has"
            : !has_tube && o->selection.group != NULL ? "--group needs a TUBE"
            : !has_tube && !has_condition ? "give a TUBE, --failed, --retrying or --finished"
@@ -363,20 +364,15 @@ run_finished(struct cli *cli, const struct ctl_selection *s, const struct wire_j
     const struct list_options *o = cli->options;
     struct ctl_history_listing l = {
         .query.from = o->from, .filter = &s->filter, .limit = o->limit > 0 ? o->limit : UINT64_MAX};
-    if (!ctl_time_read(o->since, false, &l.query.since_ms, &cli->error) ||
-        !ctl_time_read(o->until, true, &l.query.until_ms, &cli->error)) {
-        return CLI_USAGE;
-    }
-    if (l.query.until_ms != 0 && l.query.since_ms > l.query.until_ms) {
-        fputs("warning: --since is later than --until, so no job matches\n", stderr);
-    }
     if (s->condition != CB_CONDITION_NONE || o->backup != NULL || s->state != 0 ||
-        query->min_age_ms != 0 || query->age_below_ms != 0 || query->priority_below != 0 ||
-        query->order == WIRE_ORDER_PRIORITY) {
+        query->min_age_ms != 0 || query->age_below_ms != 0 || ctl_period_is_set(s->filter.put) ||
+        query->priority_below != 0 || query->order == WIRE_ORDER_PRIORITY) {
         return cli_usage(
             cli,
             "--finished selects only by --since, --until, --schedule, --group, --where and --grep");
     }
+    l.query.since_ms = s->filter.failed.since_ms;
+    l.query.until_ms = s->filter.failed.until_ms;
     memcpy(l.query.tube, query->tube, sizeof(l.query.tube));
     l.query.is_oldest_first = o->sort != NULL && query->order == WIRE_ORDER_OLDEST;
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
@@ -410,6 +406,9 @@ static enum cli_exit run_jobs(struct cli *cli)
     if (s.filter.group != NULL) {
         print_group(cli, &group);
     }
+    if (cli->json && q->undated > 0) {
+        cb_buf_printf(&cli->out, ",\"skipped_unknown_time\":%" PRIu64, q->undated);
+    }
     if (cli->json) {
         cb_buf_printf(&cli->out, ",\"next\":%" PRIu64 "}\n", query.from);
     } else if (query.from != 0) {
@@ -422,10 +421,11 @@ static enum cli_exit run_jobs(struct cli *cli)
 static const struct cb_option jobs_flags[] = {
     {CLI_OPTION(list_options, finished, "finished", FLAG, NULL),
      .help = "list finished jobs, from the history of tubes with the policy 'keep'"},
-    {CLI_OPTION(list_options, since, "since", STRING, "TIME"),
-     .help = "only jobs that finished after TIME, such as 2h or '2026-03-01 14:30'"},
-    {CLI_OPTION(list_options, until, "until", STRING, "TIME"),
-     .help = "only jobs that finished before TIME"},
+    {CLI_OPTION(list_options, selection.since, "since", STRING, "TIME"),
+     .help = "with --finished, --failed or --retrying, only jobs that finished or last failed "
+             "after TIME"},
+    {CLI_OPTION(list_options, selection.until, "until", STRING, "TIME"),
+     .help = "the same, before TIME"},
     {CLI_OPTION(list_options, schedule, "schedule", STRING, "NAME"),
      .help = "only jobs that this schedule has put; it needs the policy 'keep'"},
     SELECTION_FLAGS(list_options, "only ready, reserved, delayed or buried jobs"),
@@ -454,8 +454,8 @@ const struct cli_command cmd_jobs = {
         "them. With --failed, --retrying or --finished, TUBE is optional, and the list shows "
         "attempts and the worker's error text, which --grep then searches too. "
         "With --group, it also names the job that blocks the group.",
-    .examples = "coolbeans jobs emails --state buried --older-than 1h\n"
-                "coolbeans jobs --failed --sort newest\n"
+    .examples = "coolbeans jobs emails --state ready --older-than 1h\n"
+                "coolbeans jobs --failed --since 2h --sort newest\n"
                 "coolbeans jobs emails --finished --grep order-77 --since 2h\n"
                 "coolbeans jobs ledger --group 4711\n"
                 "coolbeans jobs emails --limit 0 --json",

@@ -10,6 +10,8 @@ struct redrive_options {
     uint64_t rate;
 };
 
+_Static_assert(CB_OPTION_LIST_MAX == 16, "the help of --id states it");
+
 struct run {
     struct ctl_policies policies;
     struct ctl_tubes tube;
@@ -83,7 +85,7 @@ static enum cli_exit run_redrive(struct cli *cli)
 
 static const struct cb_option redrive_flags[] = {
     {CLI_OPTION(redrive_options, ids, "id", LIST, "ID"),
-     .help = "redrive this job instead of a tube's; can be repeated"},
+     .help = "redrive this job instead of a tube's; can be given up to 16 times"},
     {CLI_OPTION(redrive_options, to, "to", STRING, "TUBE"),
      .help = "move the jobs to this tube instead"},
     {CLI_OPTION(redrive_options, rate, "rate", NUMBER, "N"), .min = 1, .max = UINT32_MAX,
@@ -91,7 +93,7 @@ static const struct cb_option redrive_flags[] = {
     {CLI_OPTION(redrive_options, origin, "origin", STRING, "TUBE"),
      .help = "only jobs that were dead-lettered from this tube"},
     {CLI_OPTION(redrive_options, origin, "o", STRING, "TUBE")}, /* unambiguous up to 0.6.0 */
-    SELECTION_FLAGS(redrive_options, "only ready, delayed or buried jobs"),
+    SELECTION_ACTION_FLAGS(redrive_options, "only ready, delayed or buried jobs"),
 };
 
 const struct cli_command cmd_redrive = {
@@ -105,6 +107,7 @@ const struct cli_command cmd_redrive = {
         "came from. The jobs are listed first, so one that fails again is not redriven twice. "
         "--grep also searches error texts.",
     .examples = "coolbeans redrive failed --rate 50\n"
+                "coolbeans redrive emails --failed --since '2026-03-01 14:30'\n"
                 "coolbeans redrive --id 17\n"
                 "coolbeans redrive emails --grep example.org --to emails-slow",
     .effect = CLI_CHANGES,

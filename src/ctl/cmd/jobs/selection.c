@@ -6,7 +6,9 @@
 #include <uv.h>
 
 #include "common/base/cb_math.h"
+#include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/cli/ctl_time.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/jobs/ctl_json.h"
@@ -19,25 +21,52 @@ static const char *const participles[CB_OP_END] = {[CB_OP_JOB_DELETE] = "deleted
                                                    [CB_OP_JOB_KICK] = "kicked",
                                                    [CB_OP_REDRIVE] = "redriven"};
 
+/* Returns how long ago that is, or 0 if it is in the future. */
+static uint64_t ago_ms(struct ctl_age age, uint64_t now_ms)
+{
+    return age.at_ms != 0 ? cb_excess(now_ms, age.at_ms) : age.duration_ms;
+}
+
 static bool parse_age(struct cli *cli, const struct selection_options *o, struct ctl_selection *s)
 {
-    uint32_t older_s = 0, newer_s = 0;
-    if ((o->older_than != NULL && !ctl_text_read_seconds(o->older_than, &older_s, &cli->error)) ||
-        (o->newer_than != NULL && !ctl_text_read_seconds(o->newer_than, &newer_s, &cli->error))) {
+    struct ctl_age older, newer;
+    if (!ctl_time_read_age(o->older_than, &older, &cli->error) ||
+        !ctl_time_read_age(o->newer_than, &newer, &cli->error)) {
         return false;
     }
-    s->filter.has_age = o->older_than != NULL || o->newer_than != NULL;
-    s->filter.min_age_ms = (uint64_t)older_s * 1000;
-    s->filter.age_below_ms = (uint64_t)newer_s * 1000;
-    if (o->newer_than != NULL && newer_s <= older_s) {
-        return CB_FAIL(&cli->error, "no job can match: --newer-than must be above %s",
-                       older_s > 0 ? "--older-than" : "0");
+    s->filter.has_time = o->older_than != NULL || o->newer_than != NULL;
+    s->filter.min_age_ms = older.duration_ms;
+    s->filter.age_below_ms = newer.duration_ms;
+    s->filter.put = (struct ctl_period){.since_ms = newer.at_ms, .until_ms = older.at_ms};
+    uint64_t now_ms = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_MS;
+    if (o->newer_than != NULL && ago_ms(newer, now_ms) <= ago_ms(older, now_ms)) {
+        return CB_FAIL(&cli->error, "no job can match: --newer-than must be %s",
+                       ago_ms(older, now_ms) > 0 ? "longer ago than --older-than" : "in the past");
     }
-    return !s->filter.has_age || cli->command->effect == CLI_READS || s->state != 0 ||
+    return !s->filter.has_time || cli->command->effect == CLI_READS || s->state != 0 ||
            s->condition != CB_CONDITION_NONE ||
            CB_FAIL(&cli->error,
                    "age counts from a job's first put, so an old job may not even be due; "
                    "add --state, --failed or --retrying");
+}
+
+/* `jobs` checks the other options itself, since it also takes a period for finished jobs. */
+static bool
+parse_period(struct cli *cli, const struct selection_options *o, struct ctl_selection *s)
+{
+    struct ctl_period *p = &s->filter.failed;
+    if (!ctl_time_read(o->since, false, &p->since_ms, &cli->error) ||
+        !ctl_time_read(o->until, true, &p->until_ms, &cli->error)) {
+        return false;
+    }
+    if (p->until_ms != 0 && p->since_ms > p->until_ms) {
+        fputs("warning: --since is later than --until, so no job matches\n", stderr);
+    }
+    s->filter.has_time |= ctl_period_is_set(*p);
+    return !ctl_period_is_set(*p) || cli->command->effect == CLI_READS ||
+           s->condition != CB_CONDITION_NONE ||
+           CB_FAIL(&cli->error, "--since and --until select by the time of the last failure; "
+                                "add --failed or --retrying");
 }
 
 bool selection_parse(struct cli *cli,
@@ -71,7 +100,7 @@ bool selection_parse(struct cli *cli,
     }
     return (tube == NULL || ctl_text_check_tube(tube, error)) &&
            (o->state == NULL || ctl_text_read_state(o->state, &out->state, error)) &&
-           parse_age(cli, o, out);
+           parse_age(cli, o, out) && parse_period(cli, o, out);
 }
 
 bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s)
@@ -88,6 +117,12 @@ bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s)
     if (s->filter.group != NULL && s->condition == CB_CONDITION_FAILED) {
         fputs("Note: --group misses dead letters in other tubes; use --where PATH=VALUE.\n",
               stderr);
+    }
+    if (q->undated > 0) {
+        fprintf(stderr,
+                "Skipped %" PRIu64 " job%s whose time of failure is unknown, as after a restore; "
+                "--older-than and --newer-than select by the time of the put.\n",
+                q->undated, ctl_text_plural(q->undated));
     }
     if (q->backup != NULL && s->condition != CB_CONDITION_NONE && s->filter.grep[0] != NULL) {
         fputs("Note: a backup has no error texts, so --grep searches only bodies.\n", stderr);
@@ -120,13 +155,20 @@ static bool is_confirmed(struct cli *cli, const struct ctl_selection *s, const s
             : s->state != 0                         ? ctl_text_state(s->state)
                                                     : "ready, delayed or buried",
             ctl_text_plural(a->count), s->tube,
-            s->filter.group != NULL || s->filter.has_age || ctl_filter_needs_bodies(&s->filter)
+            s->filter.group != NULL || s->filter.has_time || ctl_filter_needs_bodies(&s->filter)
                 ? ", matching the selection"
                 : "");
     if (s->condition != CB_CONDITION_RETRYING && a->dead_letters + a->retrying > 0) {
         fprintf(stderr, "That includes %" PRIu64 " dead letter%s and %" PRIu64 " retrying job%s.\n",
                 a->dead_letters, ctl_text_plural(a->dead_letters), a->retrying,
                 ctl_text_plural(a->retrying));
+    }
+    if (a->recent > 0) {
+        fprintf(stderr,
+                "%" PRIu64 " of them failed or became due more recently than --older-than, which "
+                "counts from the first put.%s\n",
+                a->recent,
+                s->condition != CB_CONDITION_NONE ? " --until selects by the last failure." : "");
     }
     return cli_confirm(cli, CLI_ASK, "Continue?");
 }
@@ -171,11 +213,20 @@ void selection_print_count(struct cli *cli, enum cb_op op, uint64_t n)
     }
 }
 
-static void print_result(struct cli *cli, const struct ctl_action *a)
+static void set_unless_zero(json_t *object, const char *key, uint64_t n)
 {
-    if (cli->json && a->with_key > 0) {
+    if (n > 0) {
+        ctl_json_set_number(object, key, n);
+    }
+}
+
+static void print_result(struct cli *cli, const struct ctl_action *a, uint64_t undated)
+{
+    if (cli->json) {
         json_t *result = ctl_json_count(participles[a->op], a->done);
-        ctl_json_set_number(result, "skipped_unique", a->with_key);
+        set_unless_zero(result, "skipped_unique", a->with_key);
+        set_unless_zero(result, "skipped_unknown_time", undated);
+        set_unless_zero(result, "selected_recent", a->op == CB_OP_JOB_DELETE ? a->recent : 0);
         cli_print_json(cli, result);
     } else {
         selection_print_count(cli, a->op, a->done);
@@ -233,7 +284,7 @@ enum cli_exit selection_act(struct cli *cli,
     ok = ok && (a.op != CB_OP_JOB_DELETE || a.count == 0 || is_confirmed(cli, s, &a)) &&
          apply_all(&a, q, rate);
     if (ok) {
-        print_result(cli, &a);
+        print_result(cli, &a, q->undated);
     }
     ctl_action_fini(&a);
     return ok ? CLI_DONE : CLI_FAILED;

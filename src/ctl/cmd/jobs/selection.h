@@ -9,7 +9,7 @@
 #include "ctl/jobs/ctl_action.h"
 
 struct selection_options {
-    const char *state, *group, *older_than, *newer_than; /* NULL: not given */
+    const char *state, *group, *older_than, *newer_than, *since, *until; /* NULL: not given */
     struct cb_option_list where, grep;
     bool failed, retrying;
 };
@@ -30,16 +30,24 @@ struct selection_options {
      .help = "only jobs with TEXT in their body, or with --failed or --retrying in their " \
              "error text; can be repeated"}, \
     {CLI_OPTION(type, selection.older_than, "older-than", STRING, "TIME"), \
-     .help = "only jobs that were first put at least TIME ago"}, \
+     .help = "only jobs that were first put before TIME, such as 2h or '2026-03-01 14:30'"}, \
     {CLI_OPTION(type, selection.newer_than, "newer-than", STRING, "TIME"), \
-     .help = "only jobs that were first put less than TIME ago"}
+     .help = "only jobs that were first put after TIME"}
+/* The same for a command that changes jobs. `jobs` has its own help for --since and --until. */
+#define SELECTION_ACTION_FLAGS(type, state_help) \
+    SELECTION_FLAGS(type, state_help), \
+    {CLI_OPTION(type, selection.since, "since", STRING, "TIME"), \
+     .help = "with --failed or --retrying, only jobs that last failed after TIME"}, \
+    {CLI_OPTION(type, selection.until, "until", STRING, "TIME"), \
+     .help = "with --failed or --retrying, only jobs that last failed before TIME"}, \
+    {CLI_OPTION(type, selection.state, "s", STRING, "STATE")} /* unambiguous up to 0.7.0 */
 /* clang-format on */
 
 /* Returns true if an option other than --state is given. Only the nodes can evaluate those. */
 static inline bool selection_is_narrow(const struct selection_options *o)
 {
     return o->group != NULL || o->grep.len > 0 || o->where.len > 0 || o->failed || o->retrying ||
-           o->older_than != NULL || o->newer_than != NULL;
+           o->older_than != NULL || o->newer_than != NULL || o->since != NULL || o->until != NULL;
 }
 
 /* `tube` may be NULL. */
@@ -48,7 +56,7 @@ CB_MUST_USE bool selection_parse(struct cli *cli,
                                  const char *tube,
                                  struct ctl_selection *out);
 /* After a listing, prints which jobs it may have missed: those without a group, and those whose
- * error texts are lost. */
+ * error text or time of failure is lost. */
 CB_MUST_USE bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s);
 
 /* Lists the jobs, prompts before it deletes any, changes at most `rate` a second unless that is 0,

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include <cmocka.h>
@@ -74,6 +75,56 @@ static void impossible_times_are_refused(void **state)
     }
 }
 
+static void an_age_is_a_duration_or_a_written_date(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        uint64_t seconds, at_ms;
+    } cases[] = {{NULL, 0, 0},
+                 {"0", 0, 0},
+                 {"7d", 604800, 0},
+                 {"31536000", 31536000, 0},
+                 {"19991231", 19991231, 0},
+                 {"21010102", 21010102, 0},
+                 {"999999999", 999999999, 0},
+                 {"4294967295", 4294967295, 0},
+                 {"20260301s", 20260301, 0},
+                 {"1772323200s", 1772323200, 0},
+                 {"2026-03-01", 0, MARCH_1_MS - HOUR_MS},
+                 {"2026-03-01 01:00", 0, MARCH_1_MS},
+                 {"2026-03-01T00:00:00Z", 0, MARCH_1_MS}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct cb_buf error = CB_BUF_NULL;
+        struct ctl_age age;
+        assert_true(ctl_time_read_age(cases[i].text, &age, &error));
+        assert_int_equal(age.duration_ms, cases[i].seconds * 1000);
+        assert_int_equal(age.at_ms, cases[i].at_ms);
+    }
+}
+
+static void a_number_that_is_a_time_is_no_age(void **state)
+{
+    (void)state;
+    static const char *const texts[] = {"1000000000", "1772323200", "01772323200", "4102444800",
+                                        "20000101",   "20260301",   "21001231",    "1772323200000",
+                                        "",           "1.5s",       "2026-02-30"};
+    struct cb_buf error = CB_BUF_NULL;
+    struct ctl_age age;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        assert_false(ctl_time_read_age(texts[i], &age, &error));
+    }
+    /* The error has the same moment in a form that is accepted. */
+    cb_buf_clear(&error);
+    assert_false(ctl_time_read_age("1772323200", &age, &error));
+    cb_buf_append(&error, "", 1);
+    char *date = strchr((char *)error.base, '\'') + 1;
+    *strchr(date, '\'') = '\0';
+    assert_true(ctl_time_read_age(date, &age, &error));
+    assert_int_equal(age.at_ms, MARCH_1_MS);
+    cb_buf_fini(&error);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -81,6 +132,8 @@ int main(void)
         cmocka_unit_test(an_end_takes_the_latest_meaning),
         cmocka_unit_test(other_numbers_are_seconds_ago),
         cmocka_unit_test(impossible_times_are_refused),
+        cmocka_unit_test(an_age_is_a_duration_or_a_written_date),
+        cmocka_unit_test(a_number_that_is_a_time_is_no_age),
     };
     (void)setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
     tzset();

@@ -1,4 +1,5 @@
-/* Proves that --where selects exactly one value of one field, and refuses other comparisons. */
+/* Proves that --where selects exactly one value of one field, and refuses other comparisons, and
+ * that each option for a time compares its own event. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,6 +7,8 @@
 
 #include <cmocka.h>
 
+#include "common/base/cb_condition.h"
+#include "common/base/cb_extras.h"
 #include "ctl/jobs/ctl_filter.h"
 
 #define X50 "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx"
@@ -63,12 +66,83 @@ static void mistakes_are_refused(void **state)
     }
 }
 
+#define NOW_MS 100000
+
+static void periods_compare_the_put_or_the_failure(void **state)
+{
+    (void)state;
+    static const struct {
+        struct ctl_period put, failed;
+        uint64_t cause_ago_ms;
+        enum ctl_time_match match;
+    } cases[] = {
+        /* The job was put at 50000. */
+        {{0, 0}, {0, 0}, 0, CTL_TIME_MATCHES},
+        {{50000, 50000}, {0, 0}, 1000, CTL_TIME_MATCHES},
+        {{50001, 0}, {0, 0}, 1000, CTL_TIME_DIFFERS},
+        {{0, 49999}, {0, 0}, 1000, CTL_TIME_DIFFERS},
+        {{0, 0}, {99000, 99000}, 1000, CTL_TIME_MATCHES},
+        {{0, 0}, {99001, 0}, 1000, CTL_TIME_DIFFERS},
+        {{0, 0}, {0, 98999}, 1000, CTL_TIME_DIFFERS},
+        {{0, 0}, {1, 0}, 0, CTL_TIME_UNKNOWN},
+        {{0, 0}, {0, NOW_MS}, 0, CTL_TIME_UNKNOWN},
+        {{50001, 0}, {1, 0}, 0, CTL_TIME_DIFFERS},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct ctl_filter f = {.put = cases[i].put, .failed = cases[i].failed};
+        /* A later page has greater ages, and must select the same jobs. */
+        for (uint64_t later_ms = 0; later_ms <= 60000; later_ms += 60000) {
+            const struct wire_job_row job = {
+                .age_ms = 50000 + later_ms,
+                .cause_ago_ms = cases[i].cause_ago_ms != 0 ? cases[i].cause_ago_ms + later_ms : 0};
+            assert_int_equal(ctl_filter_match_times(&f, &job, NOW_MS + later_ms), cases[i].match);
+        }
+    }
+}
+
+static void an_old_job_can_be_recent(void **state)
+{
+    (void)state;
+    static const struct {
+        struct wire_job_row job; /* 50 s old */
+        bool is_recent;          /* within 10 s */
+    } cases[] = {
+        {{.delay = 0}, false},
+        {{.due_age_ms = 40000}, false},
+        {{.due_age_ms = 45000}, true},
+        {{.delay = 45}, true},
+        {{.due_age_ms = 60000}, false},
+        {{.cause = CB_CAUSE_BURY}, false},
+        {{.cause = CB_CAUSE_BURY, .cause_ago_ms = 9999}, true},
+        {{.cause = CB_CAUSE_BURY, .cause_ago_ms = 10000}, false},
+        {{.cause = CB_CAUSE_POSTPONED, .cause_ago_ms = 1000, .delay = 5}, false},
+        {{.cause = CB_FAILURE_RELEASE, .cause_ago_ms = 20000, .delay = 15}, true},
+        {{.cause = CB_FAILURE_RELEASE,
+          .cause_ago_ms = 20000,
+          .delay = 15,
+          .origin = {(const uint8_t *)"a", 1}},
+         false},
+    };
+    const struct ctl_filter by_duration = {.min_age_ms = 10000};
+    const struct ctl_filter by_date = {.put.until_ms = NOW_MS - 10000};
+    const struct ctl_filter any = {0};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct wire_job_row job = cases[i].job;
+        job.age_ms = 50000;
+        assert_int_equal(ctl_filter_is_recent(&by_duration, &job, NOW_MS), cases[i].is_recent);
+        assert_int_equal(ctl_filter_is_recent(&by_date, &job, NOW_MS), cases[i].is_recent);
+        assert_false(ctl_filter_is_recent(&any, &job, NOW_MS));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_are_compared_exactly),
         cmocka_unit_test(all_parts_must_match),
         cmocka_unit_test(mistakes_are_refused),
+        cmocka_unit_test(periods_compare_the_put_or_the_failure),
+        cmocka_unit_test(an_old_job_can_be_recent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

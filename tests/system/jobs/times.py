@@ -1,0 +1,105 @@
+#!/usr/bin/env python3
+"""--since and --until select by the last failure, and --older-than and --newer-than by the put."""
+
+import datetime
+import time
+
+from cbtest import releases, testing
+from cbtest.cluster import Cluster
+from cbtest.testing import check, equal, until
+
+LONG_S = 9000
+MARGIN_S = 2  # the tool derives a job's times from a reply, which a loaded host delays
+
+
+def moment():
+    """Returns a written time that separates what has happened from what follows."""
+    time.sleep(MARGIN_S)
+    text = datetime.datetime.now(datetime.timezone.utc).isoformat()
+    time.sleep(MARGIN_S / 4)
+    return text
+
+
+def listed(tool, *words):
+    return [job["id"] for job in tool.json("jobs", *words)["jobs"]]
+
+
+def put(client, tube, body=b"job"):
+    client.use(tube)
+    return client.put(body)
+
+
+def by_the_last_failure(options, release=None):
+    def put_all(n):
+        return {**{tube: put(client, tube) for tube in ("buried", "mail", "retried")},
+                "keyed": put(client, "keyed", b"%d" % n), "again": put(client, "again")}
+
+    def fail(jobs):
+        for tube, job in jobs.items():
+            client.reserve_job(job)
+            if tube == "buried":
+                client.bury(job)
+            else:
+                client.release(job, delay=LONG_S * (tube != "mail"))
+
+    c = Cluster(options, "times", nodes=1)
+    if release:
+        c.bins["n1"] = c.bins["p1"] = releases.programs(options, release)
+    with c, c.client() as client:
+        tool = c.tool.using(c.via_proxy)
+        until("failures have times", 60,  # `group` needs the same feature level
+              lambda: tool("policy", "set", "x", "group=json:a", code=None).returncode == 0)
+        tool("policy", "set", "mail", "max-attempts=1", "dead-letter=dead")
+        tool("policy", "set", "keyed", "unique=body")
+        early, late = put_all(1), put_all(2)
+        fail(early)
+        middle = moment()
+        fail({**late, "again": early["again"]})
+        new = put(client, "mail")
+        equal(listed(tool, "--failed", "--until", middle), [early["buried"], early["mail"]], "the old failures")
+        equal(listed(tool, "--failed", "--since", middle, "-n", 1), [late["buried"]], "the first new failure")
+        equal(listed(tool, "again", "--retrying", "--until", middle), [], "a job that has failed again")
+        equal(listed(tool, "mail", "--newer-than", middle), [new], "the job that was put later")
+        equal(listed(tool, "buried", "--older-than", middle), [early["buried"], late["buried"]], "the old jobs")
+        equal(listed(tool, "mail", "--older-than", middle), [], "the old jobs beside a new one")
+
+        equal(tool.json("clear", "keyed", "--retrying", "--until", middle, "-y"), {"deleted": 0, "skipped_unique": 1},
+              "the result for jobs that a put may have matched")
+        tool("clear", "mail", "--failed", "--until", middle, "-y")
+        equal(listed(tool, "dead"), [late["mail"]], "the dead letters")
+        equal(tool.json("redrive", "mail", "--failed", "--since", middle), {"redriven": 1}, "the new dead letter")
+        if release != releases.FOURTH:  # it cannot kick a selection
+            tool("kick", "retried", "--retrying", "--since", middle)
+            equal(listed(tool, "retried", "--retrying"), [early["retried"]], "the retrying jobs")
+        done = tool("clear", "buried", "--failed", "--older-than", middle, code=1)
+        check("\n1 " in done.stderr, f"the prompt does not count the new failure: {done.stderr}")
+        equal(tool.json("clear", "buried", "--failed", "--older-than", middle, "-y"),
+              {"deleted": 2, "selected_recent": 1}, "the result by age")
+
+
+def under_older_leaders(options):
+    for release in releases.FOURTH, releases.FIFTH, releases.SIXTH:
+        by_the_last_failure(options, release)
+
+
+def a_backup_has_only_the_times_of_puts(options):
+    with Cluster(options, "unknown", nodes=1) as c, c.client() as client:
+        tool, backup = c.tool.using(c.via_nodes), c.dir / "backup"
+        old = put(client, "mail")
+        middle = moment()
+        new = put(client, "mail")
+        tool("bury", old, new, c.via_proxy)
+        tool("backup", backup)
+        tool("clear", "mail", "-y")
+        tool("restore", backup, "--add")
+        for period in "--since=1d", "--until=0":
+            found = tool.json("jobs", "--failed", period)
+            equal((found["jobs"], found["skipped_unknown_time"]), ([], 2), f"the list with {period}")
+            equal(tool.json("clear", "mail", "--failed", period, "-y"), {"deleted": 0, "skipped_unknown_time": 2},
+                  f"the result with {period}")
+        time.sleep(MARGIN_S * 1.5)  # the ages in a backup do not grow
+        equal(listed(c.tool, "mail", "--from", backup, "--older-than", middle), [old], "the backup's old job")
+
+
+if __name__ == "__main__":
+    testing.main([by_the_last_failure, under_older_leaders, a_backup_has_only_the_times_of_puts])
