@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A group's pause and the keys of gates are listed, and survive a backup and each kind of restore.
+A change of the policies warns if new jobs escape a pause.
 
 --make writes the stored backup, with the programs in --bin.
 """
@@ -69,7 +70,33 @@ def the_stored_backup_restores_once(options):
         check(closed(c).get("1") != "pause", "a repeated restore has paused the group again")
 
 
+def a_change_of_group_warns_of_pauses(options):
+    def warned(*words, feed=b""):
+        lines = [line for line in tool(*words, feed=feed).stderr.splitlines() if "pause" in line]
+        return [tube for tube in ("exports", "mail", "unpaused") if any(tube in line for line in lines)]
+
+    with Cluster(options, "regroup", nodes=1) as c:
+        tool, backup = c.tool.using(c.via_nodes), c.dir / "backup"
+        tool("policy", "set", "exports", "group=json:b")
+        tool("backup", backup)
+        tool("policy", "apply", "-", feed=b"* group=json:a\n")
+        tool("pause", "exports", "1h", "--group=x", "--group=y")
+        equal(closed(c, "exports"), {"x": "pause", "y": "pause"}, "the paused groups")
+        tool("pause", "shop/mail", "1h", "--group=x")
+        tool("put", "unpaused", "{}", c.via_proxy)
+        equal(warned("policy", "set", "*", "max-attempts=3"), [], "another key")
+        equal(warned("policy", "set", "unpaused", "group=json:b"), [], "a tube without a pause")
+        equal(warned("policy", "apply", "-", "--dry-run", feed=b"* group=json:/a\n"), [], "the same path")
+        equal(warned("policy", "apply", "-", "--dry-run", feed=b"* max-attempts=3\n"), ["exports", "mail"], "no key")
+        equal(warned("policy", "set", "mail", "group=none", "--namespace=shop"), ["mail"], "an inherited key")
+        equal(warned("policy", "unset", "mail", "--namespace=shop"), [], "the key's return")
+        equal(warned("restore", backup, "--add"), ["exports"], "a restored policy")
+        tool("pause", "exports", 0, "--group=x", "--group=y")
+        equal(warned("policy", "unset", "exports"), [], "a tube whose groups are resumed")
+
+
 if __name__ == "__main__":
     p = testing.parser(__doc__)
     p.add_argument("--make", action="store_true")
-    testing.main([a_backup_holds_them, the_stored_backup_restores_once], testing.parse(p))
+    testing.main([a_backup_holds_them, the_stored_backup_restores_once, a_change_of_group_warns_of_pauses],
+                 testing.parse(p))

@@ -7,6 +7,7 @@
 #include "ctl/client/ctl_policies.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_overdue.h"
+#include "ctl/jobs/pause_loss.h"
 
 struct merge {
     struct backup_run *r;
@@ -110,13 +111,18 @@ static bool edit(void *data, struct ctl_policy_draft *draft)
     return true;
 }
 
+static struct ctl_queue queue_of(const struct merge *m)
+{
+    return (struct ctl_queue){
+        .leader = m->leader, .cluster = ctl_leader_cluster(m->leader), .error = m->r->error};
+}
+
 static bool approve(void *data, const struct cb_policies *before, const struct cb_policies *after)
 {
     struct merge *m = data;
     struct overdue saved;
     struct ctl_overdue own;
-    struct ctl_queue queue = {
-        .leader = m->leader, .cluster = ctl_leader_cluster(m->leader), .error = m->r->error};
+    struct ctl_queue queue = queue_of(m);
     if (!ctl_admin_check_level(m->leader, m->targets, cb_policies_level(after),
                                ctl_policies_newer(cb_policies_level(after)))) {
         return CB_FAIL(m->r->error, ", or add --no-policies. Nothing was loaded");
@@ -170,6 +176,10 @@ bool load_policies(struct backup_run *r,
         ok = ok && ctl_policies_change(leader, &c) &&
              (m.is_approved || approve(&m, &c.after, &c.after));
         r->policies = ok ? c.after.n - c.before.set.n : 0;
+    }
+    if (ok && !is_repeated) {
+        struct ctl_queue queue = queue_of(&m);
+        pause_loss_warn(&queue, &c);
     }
     if (ok) {
         note_differences(&m, is_repeated ? &c.before.set : &c.after);

@@ -13,6 +13,7 @@
 #include "ctl/jobs/ctl_namespaces.h"
 #include "ctl/jobs/ctl_overdue.h"
 #include "ctl/jobs/history_loss.h"
+#include "ctl/jobs/pause_loss.h"
 
 #define FILE_SIZE_MAX (16 * CB_MIB)
 
@@ -171,6 +172,7 @@ static void report(struct run *r)
         fputs("Note: unique covers only the jobs that are put from now on.\n", stderr);
     }
     note_ungrouped_jobs(r);
+    pause_loss_warn(r->queue, &r->change);
     struct cb_buf advice = CB_BUF_NULL;
     ctl_policy_advise_pattern(&advice, &r->change.after,
                               r->is_apply ? cb_span_str("*") : r->given.pattern,
