@@ -34,6 +34,8 @@ struct jsm_namespace_usage {
 uint32_t jsm_namespace_usage_count(const struct jsm *m);
 /* The rest comes first, and the namespaces follow in the order of their names. */
 struct jsm_namespace_usage jsm_namespace_usage_at(const struct jsm *m, uint32_t i);
+/* No namespace can be removed from the state, so displays leave out one that nobody uses. */
+bool jsm_namespace_is_idle(const struct jsm *m, const struct jsm_namespace_usage *u);
 
 /* The one rule for the tables that namespaces share (CB_RESERVED_PARTS). Returns true if a table
  * of `limit` may not grow to `total` for a namespace that would then have `held` of it. */

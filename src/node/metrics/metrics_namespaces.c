@@ -1,6 +1,5 @@
 #include "node/metrics/metrics_namespaces.h"
 
-#include "common/base/cb_math.h"
 #include "common/metrics/metrics.h"
 #include "node/jsm/jsm_namespace.h"
 
@@ -29,13 +28,30 @@ static const struct family {
      FIELD(puts_refused), COUNTER},
 };
 
+enum { ROWS_MAX = 1 + METRICS_NAMESPACES_MAX }; /* with the row of all other tubes */
+
+/* Leaves out idle namespaces only as far as the limit requires, so that series seldom have gaps. */
+static uint32_t choose(const struct jsm *m, uint32_t places[static ROWS_MAX])
+{
+    const uint32_t count = jsm_namespace_usage_count(m);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < count && n < ROWS_MAX; i++) {
+        const struct jsm_namespace_usage u = jsm_namespace_usage_at(m, i);
+        if (count - i <= ROWS_MAX - n || !jsm_namespace_is_idle(m, &u)) {
+            places[n++] = i;
+        }
+    }
+    return n;
+}
+
 void metrics_namespaces(const struct jsm *m, struct cb_buf *out)
 {
-    uint64_t n = cb_min(jsm_namespace_usage_count(m), 1 + METRICS_NAMESPACES_MAX);
+    uint32_t places[ROWS_MAX];
+    const uint32_t n = choose(m, places);
     for (const struct family *f = families; f < families + sizeof(families) / sizeof(*f); f++) {
         (f->kind == COUNTER ? metrics_counter : metrics_gauge)(out, f->name, f->help);
         for (uint32_t i = 0; i < n; i++) {
-            const struct jsm_namespace_usage u = jsm_namespace_usage_at(m, i);
+            const struct jsm_namespace_usage u = jsm_namespace_usage_at(m, places[i]);
             const struct metrics_label label = {"ns", u.name};
             uint64_t value;
             memcpy(&value, (const char *)&u + f->offset, sizeof(value));

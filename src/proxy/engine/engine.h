@@ -138,6 +138,8 @@ void engine_destroy(struct engine *e);
 struct engine_client *engine_client_connected(struct engine *e, void *user, uint64_t now_ns);
 /* Names the client for operators. To be called once, before its first command. */
 void engine_client_set_peer(struct engine_client *c, const char *address);
+/* Gives the namespace of a listener its place, even at the limit of namespaces. */
+void engine_add_namespace(struct engine *e, const struct bs_scope *scope);
 /* Returns false if a limit of namespaces leaves no room for another client with that scope. */
 bool engine_admits(struct engine *e, const struct bs_scope *scope);
 /* Confines an admitted client. Call it after engine_client_set_peer, before any input. */

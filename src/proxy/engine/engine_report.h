@@ -18,12 +18,13 @@ struct engine_tally {
     struct histogram times; /* from taking the whole command to knowing its answer */
 };
 
-/* A namespace that has a listener, or has had a client in this process. */
+/* A namespace that has a listener, or has had a client in this process. At the limit, one without clients is forgotten. */
 struct engine_namespace {
     struct engine_namespace *next;
     char name[CB_NAMESPACE_NAME_MAX + 1];
     uint64_t hash;         /* of the name */
     uint64_t open_request; /* its first NAMESPACE_OPEN in this session; 0: none */
+    uint64_t used_ns;
     uint32_t clients;
     uint32_t limited_clients; /* those that count for max-clients */
     uint64_t puts_end_ns;     /* when the accepted puts would end if they came at put-rate */

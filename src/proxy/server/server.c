@@ -144,10 +144,8 @@ static void on_feed(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 void server_listener_reserve(const struct server_listener *l)
 {
-    struct bs_scope scope = l->port.scope;
-    scope.clients_max = 0; /* no client is refused here, so none may be counted */
-    if (scope.name[0] != '\0') {
-        (void)engine_admits(l->server->engine, &scope);
+    if (l->port.scope.name[0] != '\0') {
+        engine_add_namespace(l->server->engine, &l->port.scope);
     }
 }
 

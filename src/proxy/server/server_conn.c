@@ -155,6 +155,9 @@ static struct server_conn *through_relay(struct server_conn *accepted)
 void server_conn_connect(struct server_conn *c, const struct bs_scope *scope)
 {
     char peer[CB_ADDRESS_MAX];
+    if (c->port.scope.name[0] != '\0') {
+        engine_add_namespace(c->server->engine, scope);
+    }
     if (scope->may != 0 && !engine_admits(c->server->engine, scope)) {
         c->server->counters.refused++;
         cb_log(CB_LOG_WARN, "namespace.refused",

@@ -384,8 +384,7 @@ enum bs_parse_result scope_translate(struct engine_client *c,
                                      uint8_t name[static CB_TUBE_NAME_MAX]);
 /* Counts a command that bypasses scope_translate. */
 void scope_count(const struct engine_client *c, enum bs_op op);
-/* Returns false at the limit of namespaces. */
-CB_MUST_USE bool scope_set(struct engine_client *c, const struct bs_scope *scope);
+void scope_set(struct engine_client *c, const struct bs_scope *scope);
 /* Stops counting the client for max-clients. */
 void scope_unlimit(struct engine_client *c);
 /* Lets entering clients in, or closes them. */

@@ -260,7 +260,11 @@ static void restore_scope(struct engine_client *c, struct cb_reader *in)
     scope.put_rate = (uint32_t)cb_get_varint_max(in, UINT32_MAX);
     struct cb_span name = cb_get_bytes(in, CB_NAMESPACE_NAME_MAX);
     if (scope.may != 0 || name.len > 0) {
-        in->failed |= !bs_scope_set_name(&scope, name) || !scope_set(c, &scope);
+        if (bs_scope_set_name(&scope, name)) {
+            scope_set(c, &scope);
+        } else {
+            in->failed = true;
+        }
     }
 }
 

@@ -11,31 +11,72 @@
 
 /* ---- namespaces ---- */
 
-/* Returns NULL at the limit of namespaces. */
-static struct engine_namespace *find_or_add(struct engine *e, const struct bs_scope *scope)
+/* Returns the link to the namespace, or the end of the list. */
+static struct engine_namespace **find(struct engine *e, const char *name)
 {
-    uint64_t hash = cb_hash(scope->name, strlen(scope->name));
+    uint64_t hash = cb_hash(name, strlen(name));
     struct engine_namespace **at = &e->namespaces;
-    while (*at != NULL && ((*at)->hash != hash || strcmp((*at)->name, scope->name) != 0)) {
+    while (*at != NULL && ((*at)->hash != hash || strcmp((*at)->name, name) != 0)) {
         at = &(*at)->next;
     }
-    if (*at == NULL && e->n_namespaces < CB_PROXY_NAMESPACES_MAX) {
-        *at = cb_calloc(1, sizeof **at);
-        memcpy((*at)->name, scope->name, sizeof scope->name);
-        (*at)->hash = hash;
+    return at;
+}
+
+/* At the limit, forgets the namespace without clients that was used least recently. Returns false
+ * if all have clients. */
+static bool make_room(struct engine *e)
+{
+    if (e->n_namespaces < CB_PROXY_NAMESPACES_MAX) {
+        return true;
+    }
+    struct engine_namespace **oldest = NULL;
+    for (struct engine_namespace **at = &e->namespaces; *at != NULL; at = &(*at)->next) {
+        if ((*at)->clients == 0 && (oldest == NULL || (*at)->used_ns < (*oldest)->used_ns)) {
+            oldest = at;
+        }
+    }
+    if (oldest == NULL) {
+        return false;
+    }
+    struct engine_namespace *ns = *oldest;
+    *oldest = ns->next;
+    e->n_namespaces--;
+    cb_free(ns);
+    return true;
+}
+
+/* May exceed the limit, for a listener or a client that is already admitted. */
+static struct engine_namespace *find_or_add(struct engine *e, const struct bs_scope *scope)
+{
+    struct engine_namespace *ns = *find(e, scope->name);
+    if (ns == NULL) {
+        (void)make_room(e);
+        ns = cb_calloc(1, sizeof *ns);
+        memcpy(ns->name, scope->name, sizeof scope->name);
+        ns->hash = cb_hash(ns->name, strlen(ns->name));
+        *find(e, ns->name) = ns;
         e->n_namespaces++;
     }
-    return *at;
+    ns->used_ns = e->env.now_ns;
+    return ns;
+}
+
+void engine_add_namespace(struct engine *e, const struct bs_scope *scope)
+{
+    (void)find_or_add(e, scope);
 }
 
 bool engine_admits(struct engine *e, const struct bs_scope *scope)
 {
+    if (*find(e, scope->name) == NULL && !make_room(e)) {
+        return false;
+    }
     struct engine_namespace *ns = find_or_add(e, scope);
-    if (ns != NULL && scope->clients_max != 0 && ns->limited_clients >= scope->clients_max) {
+    if (scope->clients_max != 0 && ns->limited_clients >= scope->clients_max) {
         ns->refused++;
         return false;
     }
-    return ns != NULL;
+    return true;
 }
 
 void engine_client_limit(struct engine_client *c, const struct bs_scope *scope)
@@ -56,17 +97,14 @@ void scope_unlimit(struct engine_client *c)
 
 /* ---- a new client ---- */
 
-bool scope_set(struct engine_client *c, const struct bs_scope *scope)
+void scope_set(struct engine_client *c, const struct bs_scope *scope)
 {
     struct engine_namespace *ns = find_or_add(c->engine, scope);
-    if (ns != NULL) {
-        ns->clients++;
-        ns->accepted++;
-    }
+    ns->clients++;
+    ns->accepted++;
     c->scope.ns = ns;
     c->scope.may = scope->may;
     c->scope.put_rate = scope->put_rate;
-    return ns != NULL;
 }
 
 static bool may_enter(const struct engine *e)
@@ -107,7 +145,8 @@ static void enter(struct engine_client *c)
 
 void engine_client_confine(struct engine_client *c, const struct bs_scope *scope)
 {
-    CB_ASSERT(scope->name[0] != '\0' && scope_set(c, scope));
+    CB_ASSERT(scope->name[0] != '\0');
+    scope_set(c, scope);
     engine_client_limit(c, scope);
     if (may_enter(c->engine)) {
         enter(c);

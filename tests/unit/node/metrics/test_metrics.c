@@ -14,6 +14,7 @@
 #include "common/metrics/metrics.h"
 #include "common/wire/wire_cluster.h"
 #include "node/metrics/metrics_jobs.h"
+#include "node/metrics/metrics_namespaces.h"
 #include "node/metrics/metrics_node.h"
 #include "support/jsm_script.h"
 #include "unit/common/metrics/page.h"
@@ -306,10 +307,31 @@ static void a_full_cluster_is_ready_but_blocks_puts(void **state)
     wire_status_fini(&m);
 }
 
+static void idle_namespaces_lose_their_series_first(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct cb_buf b = CB_BUF_NULL;
+    jsm_script_run(s, "level 7; c1> namespace shop; c1> use shop/mail; c1> put 0 0 60 a");
+    for (int i = 0; i < METRICS_NAMESPACES_MAX; i++) {
+        char line[100];
+        (void)snprintf(line, sizeof(line), "c1> namespace pr-%04d", i);
+        jsm_script_run(s, line);
+    }
+    metrics_namespaces(jsm_script_machine(s), &b);
+    const char *text = text_of(&b);
+    assert_has(text, "coolbeans_namespace_jobs{ns=\"shop\"} 1");
+    assert_has(text, "coolbeans_namespace_jobs{ns=\"pr-0001\"} 0");
+    assert_null(strstr(text, "pr-0000"));
+    cb_buf_fini(&b);
+    jsm_script_destroy(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_full_cluster_is_ready_but_blocks_puts),
+        cmocka_unit_test(idle_namespaces_lose_their_series_first),
         cmocka_unit_test(times_of_a_job),
         cmocka_unit_test(jobs_by_tube_and_state),
         cmocka_unit_test(many_tubes_are_bounded),

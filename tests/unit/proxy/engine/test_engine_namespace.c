@@ -134,14 +134,33 @@ static void only_the_listed_namespaces_are_refused(CB_UNUSED void **state)
     rig_sends(r, "PUT", "RESERVE");
 }
 
-static void the_number_of_namespaces_is_limited(CB_UNUSED void **state)
+static struct bs_scope scope_of(int i)
 {
     struct bs_scope scope = {.may = BS_MAY_ALL};
-    for (int i = 0; i <= CB_PROXY_NAMESPACES_MAX; i++) {
-        (void)snprintf(scope.name, sizeof scope.name, "n%d", i);
-        assert_int_equal(engine_admits(r->engine, &scope), i < CB_PROXY_NAMESPACES_MAX);
+    (void)snprintf(scope.name, sizeof scope.name, "n%d", i);
+    return scope;
+}
+
+static void only_namespaces_with_clients_count_for_the_limit(CB_UNUSED void **state)
+{
+    enum { MAX = CB_PROXY_NAMESPACES_MAX };
+    static struct engine_client *clients[MAX];
+    for (int i = 0; i < 2 * MAX; i++) {
+        const struct bs_scope scope = scope_of(i);
+        assert_true(engine_admits(r->engine, &scope));
+        if (i >= MAX) {
+            clients[i - MAX] = engine_client_connected(r->engine, &r->clients[0], r->now_ns);
+            engine_client_confine(clients[i - MAX], &scope);
+        }
     }
-    assert_true(engine_admits(r->engine, &(struct bs_scope){.name = "n0", .may = BS_MAY_ALL}));
+    const struct bs_scope retired = scope_of(0), in_use = scope_of(MAX);
+    assert_true(engine_admits(r->engine, &in_use));
+    assert_false(engine_admits(r->engine, &retired));
+    engine_add_namespace(r->engine, &retired);
+    assert_true(engine_admits(r->engine, &retired));
+    for (int i = 0; i < MAX; i++) {
+        engine_client_gone(clients[i], r->now_ns);
+    }
 }
 
 static void put_many(int client, int n)
@@ -252,7 +271,7 @@ int main(void)
         TEST(a_port_check_closes_without_a_leader),
         TEST(a_refused_connection_cannot_continue_outside),
         TEST(only_the_listed_namespaces_are_refused),
-        TEST(the_number_of_namespaces_is_limited),
+        TEST(only_namespaces_with_clients_count_for_the_limit),
         TEST(a_burst_passes_and_then_the_rate_applies),
         TEST(max_clients_counts_open_connections_of_limited_listeners),
         TEST(a_handover_keeps_the_scope),
