@@ -223,6 +223,7 @@ ask_round(struct ctl_status *s, struct request *requests, unsigned first, uint64
         if (!is_stranger(s, &replies[i])) {
             /* A leader that was deposed may not know yet. */
             learn(s, &replies[i], ctl_status_leader(s) == &s->members[i]);
+            ctl_expiry_add(&s->expiry, &replies[i]);
         }
         wire_status_fini(&replies[i]);
     }

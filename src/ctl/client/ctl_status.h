@@ -15,6 +15,7 @@
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
 #include "common/wire/wire_cluster.h"
+#include "ctl/client/ctl_expiry.h"
 
 /* Limits each round trip to a member: TCP, TLS and the request take four. */
 #define CTL_STATUS_TIMEOUT_MS 1000
@@ -82,6 +83,7 @@ struct ctl_status {
     char leader[CB_NODE_NAME_MAX + 1]; /* of the one that serves; empty when none does */
     bool is_judged;                    /* by the leader: the members' troubles, and this: */
     unsigned survives;                 /* so many further members may fail; 0 without a leader */
+    struct ctl_expiry expiry;
     const char *given_nodes; /* the caller may set it to its --nodes, which advice then repeats */
 };
 

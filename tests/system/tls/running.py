@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""A cluster replaces a leader whose certificate expires, and works with an issuing CA without its root."""
+"""A cluster warns before a certificate expires, replaces such a leader, and works with an issuing CA without its root."""
 
 import subprocess
 
-from cbtest import testing
+from cbtest import dashboard, testing
 from cbtest.bundles import SOON_S, Bundles, days_ago
 from cbtest.cluster import Cluster
-from cbtest.testing import until
+from cbtest.testing import equal, until
 
 LIFE_S = 20
 DAY_S = 86400
@@ -49,5 +49,28 @@ def an_issuing_ca_without_its_root(options):
         c.tls.whole()
 
 
+def a_warning_comes_first(options):
+    with Cluster(options, "warning", nodes=1, start=False) as c:
+        c.use_tls(Bundles(c, age_days=98))
+        c.start_all()
+        address = f"unix:{c.dir}/socket"
+        dashboard.start(c, "--listen", address, "--user-header=User", identity=c.tls.bundle("admin"))
+        user = dashboard.Visitor(address, {"User": "bob"})
+
+        def warnings():
+            return "certificate" in c.tool("status", c.via_nodes).output, bool(user.get("overview")["cluster"]["expiry"])
+
+        until("both warn", SOON_S, lambda: warnings() == (True, True), every=0.5)
+        equal(c.get("n1", "/readyz")[0], 200, "the status of /readyz")
+        c.tool("cluster", "renew", "--dir", "shop")
+        c.tls.install("n1")
+        until("neither warns", 2 * SOON_S, lambda: warnings() == (False, False), every=0.5)
+
+        for name, years in ("n1", 10), ("admin", 2):
+            for days, status in (365 * years - 1, 0), (365 * years + 1, 1):
+                words = ["openssl", "x509", "-in", c.tls.bundle(name), "-checkend", str(days * DAY_S)]
+                equal(subprocess.run(words, capture_output=True, check=False).returncode, status, f"{name} after {days} days")
+
+
 if __name__ == "__main__":
-    testing.main([an_expiry, an_issuing_ca_without_its_root])
+    testing.main([an_expiry, a_warning_comes_first, an_issuing_ca_without_its_root])

@@ -6,6 +6,7 @@
 #include "common/base/cb_namespace.h"
 #include "common/base/cb_step.h"
 #include "common/sys/cb_clock.h"
+#include "ctl/client/ctl_expiry.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_repair.h"
 #include "ctl/jobs/ctl_diagnosis.h"
@@ -47,14 +48,17 @@ static json_t *cluster_of(const struct wire_status *s, const char *proxy)
     }
     /* Only a certificate has the name that the operator chose. */
     const char *name = ctl_installed_cluster();
-    return json_pack("{s:o,s:i,s:b,s:o,s:o,s:s?}", "members", members, "survives", (int)s->survives,
-                     "puts_refused", s->puts_refused, "problem", ctl_json_text(s->problem), "name",
-                     name != NULL ? json_string(name)
-                                  : json_sprintf("cluster %08" PRIx64, s->cluster >> 32),
-                     "proxy",
-                     proxy[0] != '\0'   ? proxy
-                     : s->n_proxies > 0 ? s->proxies[0].address
-                                        : NULL);
+    struct ctl_expiry expiry = {0};
+    ctl_expiry_add(&expiry, s);
+    return json_pack(
+        "{s:o,s:o,s:i,s:b,s:o,s:o,s:s?}", "expiry", ctl_json_text(cb_span_str(expiry.warning)),
+        "members", members, "survives", (int)s->survives, "puts_refused", s->puts_refused,
+        "problem", ctl_json_text(s->problem), "name",
+        name != NULL ? json_string(name) : json_sprintf("cluster %08" PRIx64, s->cluster >> 32),
+        "proxy",
+        proxy[0] != '\0'   ? proxy
+        : s->n_proxies > 0 ? s->proxies[0].address
+                           : NULL);
 }
 
 /* Returns NULL if there is a leader. */

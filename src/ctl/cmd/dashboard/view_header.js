@@ -35,14 +35,15 @@ export function drawOutage(error, { outage }) {
   });
 }
 
-function drawCluster({ name, members, survives, puts_refused, problem }) {
+function drawCluster({ name, members, survives, puts_refused, problem, expiry }) {
   const troubles = members.filter((m) => m.trouble).map((m) => `${m.name}: ${m.trouble}`);
   if (troubles.length) troubles.push("'coolbeans doctor' prints the fix.");
+  if (expiry) troubles.push(expiry);
   setText($("cluster"), name);
   const cause = problem || (puts_refused && "the disks are nearly full");
   const verdict = `Survives ${survives ? count(survives, "failure") : "no failure"}`;
   if (cause) drawVerdict("bad", "Not accepting puts", [`Cause: ${cause}`, ...troubles]);
-  else drawVerdict(survives ? "good" : "weak", verdict, troubles);
+  else drawVerdict(survives && !expiry ? "good" : "weak", verdict, troubles);
   drawRows($("members"), "member", members, (m) => m.name, (row, m) => {
     const role = m.role === "voter" ? "follows" : m.role;
     fill(row, { name: m.name, role: m.leads ? "leads" : m.trouble ? "unhealthy" : role });

@@ -195,6 +195,9 @@ void ctl_status_print_table(const struct ctl_status *s, FILE *out)
         print_space(s, ctl_status_leader(s), out);
     }
     print_waits(s, out);
+    if (s->expiry.warning[0] != '\0') {
+        fprintf(out, "\n%s\n", s->expiry.warning);
+    }
     print_clocks(s, out);
     print_old(s, out);
 }

@@ -6,6 +6,8 @@
 #include "ctl/cli/cli.h"
 #include "ctl/pki/authority.h"
 
+enum { HOST_DAYS = 3650, PERSON_DAYS = 730 };
+
 struct ca_options {
     const char *dir;
     uint64_t days;
@@ -28,7 +30,10 @@ static struct authority *authority_of(struct cli *cli, const char *default_dir)
 static bool issue(struct cli *cli, const struct authority *a, const struct holder *h)
 {
     const struct ca_options *o = cli->options;
-    return authority_issue(a, h, o->days, &cli->error);
+    /* A cluster that is left alone must keep running, but a person's access should end. */
+    bool is_host = h->role == TLS_ROLE_NODE || h->role == TLS_ROLE_PROXY;
+    uint64_t default_days = is_host ? HOST_DAYS : PERSON_DAYS;
+    return authority_issue(a, h, o->days != 0 ? o->days : default_days, &cli->error);
 }
 
 static bool issue_all(struct cli *cli, const struct authority *a)
@@ -178,8 +183,8 @@ static const struct cb_option ca_flags[] = {
     {CLI_OPTION(ca_options, dir, "dir", STRING, "DIR"),
      .help = "the directory of the CA and the bundles (default: ./NAME for a new cluster, "
              "otherwise the current directory)"},
-    {CLI_OPTION(ca_options, days, "days", NUMBER, "N"), .def = "730", .min = 1,
-     .max = AUTHORITY_DAYS, .help = "lifetime of the certificates"},
+    {CLI_OPTION(ca_options, days, "days", NUMBER, "N"), .min = 1, .max = AUTHORITY_DAYS,
+     .help = "lifetime of the certificates (default: 3650 for nodes and proxies, otherwise 730)"},
 };
 
 const struct cli_command cmd_cluster_new = {
