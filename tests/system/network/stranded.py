@@ -4,7 +4,7 @@
 import re
 import time
 
-from cbtest import lab, testing
+from cbtest import lab, releases, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
@@ -15,13 +15,16 @@ OUTAGE_MAX_S = 20
 class Site:
     """Three hosts with a node and a proxy, and `app` with only the proxy p4. Each proxy has a client with a job."""
 
-    def __init__(self, net, has_app=True):
+    def __init__(self, net, has_app=True, programs=None):
         self.drop()  # the previous test's rules outlast its switch
         self.hosts, self.app = net.hosts(), net.host(21)
         for host in self.hosts + [self.app]:
             host.shell("ip link set eth0 gso_max_segs 1")  # the switch must see the packets of a real wire
         proxy_hosts = self.hosts + [self.app] * has_app
-        self.c = Cluster(net, "stranded", hosts=self.hosts, proxy_hosts=proxy_hosts).start_all()
+        self.c = Cluster(net, "stranded", hosts=self.hosts, proxy_hosts=proxy_hosts)
+        if programs:
+            self.c.bins = dict.fromkeys([*self.c.names, *self.c.proxies], programs)
+        self.c.start_all()
         until("a healthy cluster", 30, lambda: self.c.report()["survives"] == 1, every=0.2)
         self.c.tool("transfer-leader", "n1", self.c.via_nodes)
         self.clients = [self.c.client(i, timeout=60) for i in range(len(proxy_hosts))]
@@ -183,9 +186,35 @@ def a_proxy_that_reaches_one_follower(net):
     s.still_hold_jobs(3)
 
 
+def upgrade_beside_a_stranded_proxy(net, *order):
+    """p2 reaches only n2, and reports to it throughout."""
+    releases.skip_without(releases.LAST)
+    s = Site(net, programs=releases.programs(net, releases.LAST))
+    s.drop(f"ip saddr {s.hosts[1].address} tcp dport 11301")
+    for name in order:
+        s.c.stop(name)
+        del s.c.bins[name]
+        s.c.start(name)
+        s.c.wait_caught_up(name)
+        s.c.tool("transfer-leader", "n1", "--force", s.c.via_nodes)
+        until("doctor names the proxy", 60, lambda: s.stranded() == [f"host-12/{s.c.proxies['p2']}"], every=0.5)
+        moves = s.moves()
+        s.serve(15, 0, 2, 3)
+        equal(s.moves(), moves, f"the changes of leader after the upgrade of {name}")
+
+
+def its_member_is_upgraded_first(net):
+    upgrade_beside_a_stranded_proxy(net, "n2", "n3", "n1")
+
+
+def the_leader_is_upgraded_first(net):
+    upgrade_beside_a_stranded_proxy(net, "n1", "n3", "n2")
+
+
 lab.main([a_path_that_drops_large_puts, a_new_firewall, a_path_that_drops_large_replies,
           a_firewall_that_passes_only_raft, a_member_behind_that_firewall_wins_an_election,
           the_leader_restarts_beside_only_that_member, a_transfer_makes_that_member_the_leader,
           that_firewall_on_the_leader_of_three_hosts, that_firewall_on_a_follower_of_three_hosts,
           a_firewall_between_all_members,
-          a_followers_broken_host_does_not_get_to_lead, a_proxy_that_reaches_one_follower])
+          a_followers_broken_host_does_not_get_to_lead, a_proxy_that_reaches_one_follower,
+          its_member_is_upgraded_first, the_leader_is_upgraded_first])
