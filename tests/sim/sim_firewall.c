@@ -260,6 +260,19 @@ static void add_rule(struct sim *s)
     }
 }
 
+/* No follower reaches the leader then, yet it is the only member that other hosts can use. Random
+ * rules seldom combine to this. */
+static void enclose_followers(struct sim *s, const struct sim_node *leader)
+{
+    uint32_t followers = all_members(s) & ~(1U << leader->id);
+    sim_trace(s, "the followers accept only the leader, and connect to nobody");
+    for (unsigned host = 1; host < HOSTS; host++) {
+        if (host != leader->id) {
+            s->firewall->blocked[host] |= has(followers, host) ? all_members(s) : followers;
+        }
+    }
+}
+
 /* The first proxies are on the members' hosts, the others elsewhere. */
 static void place_proxies(struct sim *s)
 {
@@ -433,8 +446,12 @@ void sim_firewall_begin(struct sim *s)
         sim_trace(s, "the firewall spares open connections");
         memset(f->kept, 0xff, sizeof f->kept);
     }
-    for (uint64_t rules = sim_one_in(s, 3) ? 2 : 1; rules > 0; rules--) {
-        add_rule(s);
+    if (s->options.seed % 16 == 3 && sim_leader(s) != NULL) {
+        enclose_followers(s, sim_leader(s));
+    } else {
+        for (uint64_t rules = sim_one_in(s, 3) ? 2 : 1; rules > 0; rules--) {
+            add_rule(s);
+        }
     }
     if (sim_one_in(s, 3)) {
         kill_member(s);
