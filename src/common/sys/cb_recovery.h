@@ -16,6 +16,8 @@
 
 /* Begins the health verdict of a member with another history. The tool recognizes it by this. */
 #define CB_RECOVERY_OTHER_HISTORY "its history differs"
+/* The same for a member that replies only over its Raft link. */
+#define CB_RECOVERY_NO_GRPC "it does not reply over gRPC"
 
 /* Sets the node that the advice is about. The strings are copied. */
 void cb_recovery_set(const struct cb_advice *node, bool is_only_member);

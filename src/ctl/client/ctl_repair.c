@@ -112,7 +112,16 @@ bool ctl_repair_member(const struct ctl_status *s, const struct ctl_member *m, s
                          "replace it; see operations/recovery.md#a-member-has-diverged");
         return true;
     }
-    return m->has_moved && ctl_repair_moved(s, out);
+    if (m->has_moved && ctl_repair_moved(s, out)) {
+        return true;
+    }
+    bool has_only_raft = strncmp(m->trouble, CB_RECOVERY_NO_GRPC, strlen(CB_RECOVERY_NO_GRPC)) == 0;
+    if (has_only_raft) {
+        cb_advice_append(out, &a,
+                         "{name} replies on its Raft port, so a firewall may block {address}; "
+                         "open that port to the other hosts");
+    }
+    return has_only_raft;
 }
 
 /* ---- no leader ---- */

@@ -36,7 +36,8 @@ void pause_loss_warn(struct ctl_queue *q, const struct ctl_policy_change *c)
                     "jobs stay paused; see: coolbeans policy show '%.*s'%s\n",
                     CTL_TEXT(t->name), t->groups.paused, ctl_text_plural(t->groups.paused),
                     group_path(&after, t->name).len > 0
-                        ? "groups new jobs by another field, so they can run despite the pause"
+                        ? "groups new jobs by another field. They wait only if that field names a "
+                          "paused group"
                         : "gives new jobs no group, so they run despite the pause",
                     CTL_TEXT(t->name), ctl_text_namespace_flag());
         }

@@ -131,8 +131,7 @@ static bool has_failed(const struct health_table *t,
                           "the leader: it has missed a bulk operation, or its disk is too slow");
     }
     return (row->contact.reply == HEALTH_REPLY_OTHER || row->contact.missed >= HEALTH_MISSED) &&
-           FAULT(out, "it does not reply over gRPC at %s: proxies could not reach it as the leader",
-                 grpc);
+           FAULT(out, CB_RECOVERY_NO_GRPC " at %s: proxies could not reach it as the leader", grpc);
 }
 
 /* Returns true if the member is unhealthy although it could lead. Workers must reach a full cluster

@@ -30,12 +30,13 @@ def it_warns_of_max_attempts(options):
     with Cluster(options, "warning", nodes=1, tls=True) as c:
         keep(c, "mail*", "max-attempts=3", "dead-letter=failed")
         keep(c, "mail-off", "max-attempts=none")
+        keep(c, "mail-twice", "max-attempts=2")
         keep(c, "mail-polls", "count-releases=no")
         keep(c, "shop/orders", "max-attempts=3")
         for target in c.via_proxy, c.via_nodes:
             expect_warning(c, "mail", target, c.via_proxy)
             expect_warning(c, "orders", "--namespace=shop", target, c.via_proxy, prefix="shop/")
-        for tube, *flags in ["mail", "--tries=3"], ["mail-off"], ["mail-polls"], ["orders"]:
+        for tube, *flags in ["mail", "--tries=3"], ["mail-off"], ["mail-twice"], ["mail-polls"], ["orders"]:
             check(not warns(c, tube, c.via_proxy, *flags), f"a warning for {tube} {flags}")
         check(not warns(c, "mail", c.via_proxy, "--namespace=shop", prefix="shop/"), "a warning in a namespace")
         c.tool("cluster", "bundle", "--dir", c.tls.ca, "team", "team", "--namespace", "shop")

@@ -249,7 +249,7 @@ static void print_result(struct cli *cli, const struct ctl_action *a, uint64_t u
         fprintf(stderr,
                 "Skipped %" PRIu64
                 " waiting job%s with a unique key, which can hold the work of puts of any age; "
-                "select such jobs by id or with --where.\n",
+                "select such jobs by id, or with --where and no time.\n",
                 a->with_key, ctl_text_plural(a->with_key));
     }
     if (a->done < a->count) {

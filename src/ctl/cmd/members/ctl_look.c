@@ -86,7 +86,7 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
         cb_buf_printf(
             error,
             "no node replies at %s (%s), so nothing was changed: check the address, or start %s "
-            "there first",
+            "there first, with a running member in its 'join'",
             q->grpc, rpc_code_name(code), q->name);
     } else if (strcmp(r.name, q->name) != 0) {
         cb_buf_printf(error, "the node at %s is %s, not %s, so nothing was changed", q->grpc,

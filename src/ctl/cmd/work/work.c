@@ -52,7 +52,7 @@ static int serve(const struct cli *cli, struct work *w, const struct ctl_targets
     work_signals_init(w->stop_fd);
     if (!cli_has_flag(cli, "tries") && work_policy_limits_attempts(w, cluster)) {
         work_output_log("warning: the policy of %s has max-attempts, but work itself buries a job "
-                        "after %" PRIu64 " failures, and moves none to a dead-letter tube; add "
+                        "after %" PRIu64 " failures, before the policy can act; add "
                         "--tries 0 to leave that to the policy",
                         w->tube, w->tries);
     }

@@ -58,6 +58,11 @@ read_policies(const struct ctl_targets *cluster, struct ctl_policies *out, struc
     return ok;
 }
 
+static uint64_t max_attempts(const struct ctl_policies *all, struct cb_span tube)
+{
+    return ctl_policies_source(all, tube, CB_POLICY_MAX_ATTEMPTS)->values[CB_POLICY_MAX_ATTEMPTS].n;
+}
+
 bool work_policy_limits_attempts(const struct work *w, const struct ctl_targets *cluster)
 {
     struct cb_buf ignored = CB_BUF_NULL;
@@ -71,7 +76,8 @@ bool work_policy_limits_attempts(const struct work *w, const struct ctl_targets 
     bool is_limited = cluster != NULL && cluster->n > 0 && !lacks_certificate(w) &&
                       name_tube(w, tube) && read_policies(cluster, &policies, &ignored) &&
                       ctl_policies_have(&policies, cb_span_str(tube), CB_POLICY_MAX_ATTEMPTS) &&
-                      !ctl_policies_have(&policies, cb_span_str(tube), CB_POLICY_COUNT_RELEASES);
+                      !ctl_policies_have(&policies, cb_span_str(tube), CB_POLICY_COUNT_RELEASES) &&
+                      max_attempts(&policies, cb_span_str(tube)) >= w->tries;
     ctl_policies_fini(&policies);
     cb_buf_fini(&ignored);
     return is_limited;

@@ -401,6 +401,18 @@ static void only_an_empty_node_is_advised_to_replace_a_member(void **state)
     cb_buf_fini(&fix);
 }
 
+static void a_member_behind_a_firewall_is_not_replaced(void **state)
+{
+    (void)state;
+    healthy(3);
+    struct cb_buf fix = CB_BUF_NULL;
+    take_down(n2);
+    strcpy(n2->trouble, CB_RECOVERY_NO_GRPC " at b:1");
+    assert_true(ctl_repair_member(&facts.status, n2, &fix));
+    assert_null(strstr(text_of(&fix), "replace"));
+    cb_buf_fini(&fix);
+}
+
 static void recovery_is_advised_for_the_latest_log_and_only_without_a_majority(void **state)
 {
     (void)state;
@@ -585,6 +597,7 @@ int main(void)
         cmocka_unit_test(a_fix_follows_the_installation),
         cmocka_unit_test(every_fix_can_be_filled_in),
         cmocka_unit_test(only_an_empty_node_is_advised_to_replace_a_member),
+        cmocka_unit_test(a_member_behind_a_firewall_is_not_replaced),
         cmocka_unit_test(recovery_is_advised_for_the_latest_log_and_only_without_a_majority),
         cmocka_unit_test(a_loading_member_is_neither_replaced_nor_given_up),
         cmocka_unit_test(different_histories_are_not_blamed_on_the_network),
