@@ -69,7 +69,7 @@ static enum cli_exit run(struct cli *cli)
                      .tries = o->tries,
                      .timeout_ns = o->timeout_ns,
                      .streak_lock = PTHREAD_MUTEX_INITIALIZER,
-                     .streak.wait_max_ns = o->failure_wait_ns};
+                     .streak = {.wait_max_ns = o->failure_wait_ns, .slots = o->parallel}};
     if (!ctl_text_check_tube(w.tube, &cli->error)) {
         return CLI_USAGE;
     }

@@ -217,11 +217,10 @@ static void receive_reply(struct loop *l)
 static void update_streak(struct loop *l, bool is_success)
 {
     struct work *w = l->work;
-    const struct work_streak_job job = {l->id, l->slot.job.stats.kicks};
     pthread_mutex_lock(&w->streak_lock);
     if (is_success) {
         work_streak_on_success(&w->streak);
-    } else if (work_streak_on_failure(&w->streak, job, now_ns())) {
+    } else if (work_streak_on_failure(&w->streak, l->id, now_ns())) {
         work_output_log("more than %d jobs have failed in a row; waiting after each failing job "
                         "until one succeeds (--failure-wait). Check the command on this host",
                         WORK_STREAK_JOBS);

@@ -55,7 +55,11 @@ struct command {
 
 /* Since the last success: */
 struct failures {
-    unsigned jobs, unkicked; /* one bit for each id; `unkicked` since its last failure */
+    unsigned jobs; /* one bit for each id */
+    unsigned tries[STREAK_IDS];
+    unsigned seen[STREAK_IDS]; /* `jobs` at its last failure */
+    uint64_t last_id;
+    bool is_late;
     uint64_t n_waits, until_ns;
 };
 
@@ -71,7 +75,7 @@ struct world {
     uint64_t output_ns; /* its next change */
     bool has_given_up;
     struct work_streak *streak;
-    uint64_t wait_max_ns, kicks[STREAK_IDS];
+    uint64_t wait_max_ns;
     struct failures failures;
     bool has_job;
     /* What the slot was told about its current job: */
@@ -346,18 +350,18 @@ static void count_outcome(struct world *w, bool is_success)
         return;
     }
     uint64_t id = w->profile == STREAKS ? below(w, 1 + w->seed % STREAK_IDS) : 0;
-    if (below(w, 8) == 0) {
-        w->kicks[id]++;
-        f->unkicked &= ~(1U << id);
+    if (f->jobs != 0 && below(w, 3) != 0) {
+        id = f->last_id;
     }
-    f->jobs |= 1U << id;
-    bool waits = (f->unkicked >> id & 1) == 0 && __builtin_popcount(f->jobs) > 3;
-    f->unkicked |= 1U << id;
+    f->last_id = id;
+    f->is_late |=
+        f->tries[id] > 0 && __builtin_popcount(f->jobs & ~f->seen[id]) >= 1 + (int)(w->seed % 3);
+    f->seen[id] = f->jobs |= 1U << id;
+    bool waits = (f->tries[id]++ % 3 == 0 || f->is_late) && __builtin_popcount(f->jobs) > 3;
     if (waits) {
         f->until_ns = w->now_ns + cb_min(waits_ms[cb_min(f->n_waits++, 6)] * MS, w->wait_max_ns);
     }
-    const struct work_streak_job job = {id, w->kicks[id]};
-    bool is_logged = work_streak_on_failure(w->streak, job, w->now_ns);
+    bool is_logged = work_streak_on_failure(w->streak, id, w->now_ns);
     check(w, w->streak->resume_ns <= f->until_ns, "no-needless-wait");
     check(w, w->streak->resume_ns >= f->until_ns, "waits-after-failures");
     check(w, is_logged == (waits && f->n_waits == 1 && w->wait_max_ns > 0), "streak-logged-once");
@@ -366,15 +370,17 @@ static void count_outcome(struct world *w, bool is_success)
 /* A streak that is longer than its memory still recognizes its latest jobs. */
 static void check_long_streak(void)
 {
-    static struct work_streak streak = {.wait_max_ns = S};
+    static struct work_streak streak = {.wait_max_ns = S, .slots = WORK_STREAK_MEMORY};
     struct world w = {0};
     for (uint64_t id = 1; id < UINT64_C(3) * WORK_STREAK_MEMORY; id++) {
-        (void)work_streak_on_failure(&streak, (struct work_streak_job){.id = id}, w.now_ns += S);
+        (void)work_streak_on_failure(&streak, id, w.now_ns += S);
         uint64_t resume_ns = streak.resume_ns;
         check(&w, id <= 3 || resume_ns > w.now_ns, "waits-after-failures");
-        const struct work_streak_job oldest = {.id = 1 + cb_excess(id, WORK_STREAK_MEMORY)};
-        (void)work_streak_on_failure(&streak, oldest, w.now_ns += S);
-        check(&w, streak.resume_ns == resume_ns, "no-needless-wait");
+        if (id > WORK_STREAK_MEMORY) {
+            const uint64_t oldest = 1 + id - WORK_STREAK_MEMORY;
+            (void)work_streak_on_failure(&streak, oldest, w.now_ns += S);
+            check(&w, streak.resume_ns == resume_ns, "no-needless-wait");
+        }
     }
 }
 
@@ -612,6 +618,7 @@ static void run_sequence(uint64_t seed)
     struct world w = {.seed = seed, .now_ns = S, .streak = &streak};
     cb_rng_init(&w.rng, seed);
     work_streak_on_success(&streak);
+    streak.slots = 1 + seed % 3;
     streak.wait_max_ns = w.wait_max_ns =
         longest_waits_ms[below(&w, sizeof(longest_waits_ms) / sizeof(longest_waits_ms[0]))] * MS;
     w.profile = (enum profile)cb_min(below(&w, 10), CHAOS);
