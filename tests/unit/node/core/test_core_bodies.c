@@ -272,6 +272,7 @@ static void one_that_is_gone_is_gone(void **state)
     assert_int_equal(get(r, 1, LEN, &body), PROPOSER_BODY_COMES);
     core_turn(r->core);
     delete_job(r, 1);
+    core_rig_advance(r, CORE_FLUSH_CHANGES_NS);
     store(r);
     core_rig_work(r);
     assert_int_equal(get(r, 1, LEN, &body), PROPOSER_BODY_GONE);
