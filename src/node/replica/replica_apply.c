@@ -9,6 +9,8 @@
 #include "node/replica/replica_frame.h"
 #include "node/replica/replica_internal.h"
 
+enum { BURST_MS = 10, BURST_PERIOD_MS = 1000 };
+
 struct deferred {
     struct cb_list link;
     struct replica_entry entry;
@@ -131,8 +133,26 @@ bool replica_is_quorum_busy(struct replica *r)
     return ready <= voters / 2;
 }
 
+/* Returns true if the followers could elect a successor. Otherwise a backlog delays no failover. */
+static bool has_quorum_of_followers(struct replica *r, uint64_t now_ms)
+{
+    const struct raft_configuration *c = replica_peek(r).configuration;
+    unsigned voters = 0;
+    unsigned present = 0;
+    for (const struct raft_server *s = c->servers; s < c->servers + c->n; s++) {
+        if (s->role == RAFT_VOTER) {
+            const struct replica_peer *p = s->id != r->id ? replica_peer_of(r, s->id) : NULL;
+            voters++;
+            present +=
+                p != NULL && p->has_backlog && now_ms - p->answered_ms < r->config.election_ms;
+        }
+    }
+    return present > voters / 2;
+}
+
 /* The wait begins when the last follower gets a backlog, so that backlog is short. A follower that
- * has missed a flood, or whose disk has stalled, is not waited for. */
+ * has missed a flood, or whose disk has stalled, may need much longer. The leader then proposes in
+ * short bursts, so that clients are served while the backlogs shrink. */
 bool replica_awaits_successor(struct replica *r)
 {
     uint64_t now_ms = replica_now_ms(r);
@@ -146,7 +166,13 @@ bool replica_awaits_successor(struct replica *r)
         }
         is_awaited |= p->has_backlog && now_ms - p->applied_ms < CB_DISK_STALLED_MS;
     }
-    return is_awaited;
+    if (is_awaited || !has_quorum_of_followers(r, now_ms)) {
+        return is_awaited;
+    }
+    if (now_ms - r->burst_ms >= BURST_PERIOD_MS) {
+        r->burst_ms = now_ms;
+    }
+    return now_ms - r->burst_ms >= BURST_MS;
 }
 
 void replica_set_busy(struct replica *r, bool is_busy)

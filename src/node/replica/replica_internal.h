@@ -176,6 +176,7 @@ struct replica {
     struct cb_list deferred; /* the entries after `applied`, up to `delivered` */
     uint64_t deferred_bytes;
     bool is_busy;
+    uint64_t burst_ms; /* when replica_awaits_successor last let this leader propose */
 
     /* replica_disk.c */
     struct log_disk *disk;

@@ -142,7 +142,18 @@ static void a_leader_waits_briefly_for_the_last_follower_without_a_backlog(void 
     fake_world_run(c.world, 1000);
     assert_true(replica_awaits_successor(leader->r));
     fake_world_run(c.world, CB_DISK_STALLED_MS);
-    assert_false(replica_awaits_successor(leader->r));
+    for (int burst = 0; burst < 3; burst++) {
+        assert_false(replica_awaits_successor(leader->r));
+        fake_world_run(c.world, 100);
+        assert_true(replica_awaits_successor(leader->r));
+        fake_world_run(c.world, 900);
+    }
+    fake_cut_off(away->node, true); /* no failover is possible now, so no successor is needed */
+    for (int i = 0; i < 20; i++) {
+        fake_world_run(c.world, 100);
+        assert_false(i >= 15 && replica_awaits_successor(leader->r));
+    }
+    fake_cut_off(away->node, false);
     assert_true(replica_is_quorum_busy(leader->r));
     assert_true(replica_deferred_bytes(away->r) > replica_deferred_bytes(last->r));
     while (replica_has_deferred(last->r)) {
