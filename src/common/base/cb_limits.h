@@ -99,7 +99,7 @@
  * 6 it moves one job. */
 #define CB_BULK_KICKS_MAX 64
 /* Limits the jobs that one step of a bulk kick passes in search of its next job by id. */
-#define CB_KICK_SEARCH_MAX 256
+#define CB_KICK_SEARCH_MAX 32
 /* Results a session has not acknowledged: beyond it its waiters get no grants (design D3). */
 #define CB_RESULTS_UNACKED_MAX 65536
 #define CB_RESULT_BYTES_UNACKED_MAX (64 * CB_MIB)
