@@ -252,7 +252,7 @@ static inline bool sim_has(const struct sim *s, enum sim_fault f)
     return (s->options.faults >> f & 1) != 0;
 }
 
-/* Returns true while the fault of a seed with options.has_lasting stays. It is then the only one. */
+/* Returns true while the fault of options.has_lasting stays. It is then the only one. */
 static inline bool sim_is_degraded(const struct sim *s)
 {
     return s->lasting != NULL || s->catch_up != NULL || s->firewall != NULL;
@@ -679,12 +679,6 @@ void sim_check_start(struct sim *s);
 void sim_check_node(struct sim_node *n);
 bool sim_has_converged(struct sim *s);
 void sim_check_end(struct sim *s);
-
-/* ---- sim_catch_up.c ---- */
-
-/* Requires a cluster without faults, whose members have converged. Sets sim.catch_up until it has
- * repaired everything. */
-void sim_catch_up_begin(struct sim *s);
 
 /* ---- sim_flood.c ---- */
 

@@ -3,6 +3,8 @@
  * Usually one follower misses a flood, and returns with a database that is too slow to catch up.
  * Each other member is then killed in turn. Otherwise all followers' databases are slower than the
  * load, and the leader is killed. P14 holds throughout, and a member serves 5 s after each kill. */
+#include "sim/sim_catch_up.h"
+
 #include "common/base/cb_mem.h"
 #include "sim/sim_faults_internal.h"
 

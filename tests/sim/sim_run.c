@@ -11,6 +11,7 @@
 #include "common/sys/cb_log.h"
 #include "proxy/engine/engine_handover.h"
 #include "sim/sim.h"
+#include "sim/sim_catch_up.h"
 #include "sim/sim_firewall.h"
 #include "sim/sim_lasting.h"
 

@@ -28,8 +28,8 @@ struct core;
  * rarely, so that a job that lives shortly never reaches the disk and the log has it to itself; not
  * so rarely that a drain is felt. */
 #define CORE_FLUSH_NS (200 * CB_NS_PER_MS)
-/* Limits the delay while no put is among the changes. The reserve and the delete of a short job then
- * share a commit. Only the recovery of a database without its log can miss such changes. */
+/* Limits the delay while no put is among the changes. The reserve and the delete of a short job
+ * then share a commit. Only the recovery of a database without its log can miss such changes. */
 #define CORE_FLUSH_CHANGES_NS (2 * CB_NS_PER_S)
 #define CORE_FLUSH_BYTES (4 * CB_MIB)
 /* So long what is no news (jsm_has_news) waits for some that is. A restart has it from the log. */

@@ -7,7 +7,8 @@
 
 #include "node/jsm/jsm.h"
 
-/* Limits the namespaces that have series. Of those in use, these are the first by name and not the largest, so that the growth of one cannot take the series of another. */
+/* Limits the namespaces that have series. Of those in use, these are the first by name and not the
+ * largest, so that the growth of one cannot take the series of another. */
 #define METRICS_NAMESPACES_MAX 1024
 
 void metrics_namespaces(const struct jsm *m, struct cb_buf *out);

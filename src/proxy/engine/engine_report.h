@@ -18,7 +18,8 @@ struct engine_tally {
     struct histogram times; /* from taking the whole command to knowing its answer */
 };
 
-/* A namespace that has a listener, or has had a client in this process. At the limit, one without clients is forgotten. */
+/* A namespace that has a listener, or has had a client in this process. At the limit, one without
+ * clients is forgotten. */
 struct engine_namespace {
     struct engine_namespace *next;
     char name[CB_NAMESPACE_NAME_MAX + 1];

@@ -9,7 +9,8 @@
 #include "ctl/client/ctl_targets.h"
 #include "ctl/cmd/work/work_loop.h"
 
-/* Returns true if the policy can be read, and `work` would bury a job before its max-attempts acts. If `cluster` is NULL, the worker's proxy names the nodes. */
+/* Returns true if the policy can be read, and `work` would bury a job before its max-attempts acts.
+ * If `cluster` is NULL, the worker's proxy names the nodes. */
 bool work_policy_limits_attempts(const struct work *w, const struct ctl_targets *cluster);
 
 #endif

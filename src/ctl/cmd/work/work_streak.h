@@ -32,7 +32,8 @@ struct work_streak {
     uint64_t resume_ns; /* no slot reserves before this time */
 };
 
-/* Starts a wait, unless this was an immediate retry that shares an earlier one. Returns true if that is the streak's first wait. */
+/* Starts a wait, unless this was an immediate retry that shares an earlier one. Returns true if
+ * that is the streak's first wait. */
 bool work_streak_on_failure(struct work_streak *s, uint64_t id, uint64_t now_ns);
 void work_streak_on_success(struct work_streak *s);
 
