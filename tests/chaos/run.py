@@ -38,7 +38,7 @@ def parse():
     p.add_argument("--work", type=pathlib.Path, help="folder for the runs (default: ../chaos-runs beside --bin)")
     p.add_argument("--seed", type=int, default=int(os.environ.get("SEED") or "0") or random.getrandbits(31))
     p.add_argument("--count", type=int, help="of the faults of an experiment that repeats one")
-    p.add_argument("--seconds", type=float, help="of an experiment that mixes them")
+    p.add_argument("--seconds", type=float, help="of an experiment that mixes them; one that repeats starts none after that")
     p.add_argument("--faults", type=lambda text: text.split(","), help=f"instead of its own: {','.join(FAULTS)}")
     p.add_argument("--rate", type=float, default=2400, help="jobs put a second")
     p.add_argument("--session-timeout", type=int, default=30, metavar="SECONDS",

@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import dataclasses
+import math
 import random
 import time
 from collections.abc import Callable
@@ -122,9 +123,7 @@ def chosen(experiment, options):
         changes["faults"] = options.faults
         # Full disks may drop error texts, and a wrong clock moves the time since which a history is complete.
         changes["has_history"] = experiment.has_history and set(options.faults) <= set(MIXED)
-    if experiment.count:
-        changes["seconds"] = 0
-    elif len(changes.get("faults", experiment.faults)) != 1:
+    if not experiment.count and len(changes.get("faults", experiment.faults)) != 1:
         changes["count"] = 0
     return dataclasses.replace(experiment, **changes)
 
@@ -141,10 +140,13 @@ def make_rig(options, name, e):
 
 
 def repeat(e, options, rig, load, view):
-    """`count` faults; between them all becomes one again."""
+    """`count` faults; between them all becomes one again. With --seconds, it stops sooner, once each kind has run."""
     rng = random.Random(f"repeat {options.seed}")
     faults = []
+    end = time.monotonic() + (options.seconds or math.inf)
     for i in range(e.count):
+        if i >= len(e.faults) and time.monotonic() > end:
+            break
         load.wait_acked(PUTS_BETWEEN)
         name = e.faults[i % len(e.faults)]
         seconds = e.lengths(rng, i, name, rig.session_timeout) if e.lengths else round(rng.uniform(e.low, e.high), 3)
