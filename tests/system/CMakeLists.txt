@@ -1,8 +1,8 @@
 # Tests that start real daemons, one folder for each feature. tests/README.md explains the labels.
 
 # CI has time to build only the last release. A test that needs an older one must have the label long.
-set(older_releases 29a3497 4865a57 2f245bae 2a020ae0 42e8bb6f)
-set(last_release b500893e)
+set(older_releases 29a3497 4865a57 2f245bae 2a020ae0 42e8bb6f b500893e)
+set(last_release 390ddb1c)
 
 # cb_system_test(NAME LABEL [SCRIPT FILE] [TIMEOUT SECONDS] [ALONE] [RELEASES COMMIT...] [ARGS ARGUMENTS...])
 # runs NAME.py of the calling folder, or FILE, as the test FOLDER_NAME.

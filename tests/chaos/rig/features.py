@@ -33,10 +33,11 @@ RANDOM = {
     "max-jobs": ("max-jobs=2", "refused"),
     "max-bytes": ("max-bytes=100", "refused"),
     "turns": ("group=json:key group-concurrency=1 max-jobs=50", "group_missing"),
+    "group-rate": ("group=json:key group-rate=1/2s max-jobs=50", "throttled"),
     "failed": ("expire=20s", ""),
     "all": ("max-attempts=3 count-releases=no backoff=1s dead-letter=f/failed unique=json:n on-duplicate=update "
             "dedup-window=1s resend-window=5s expire=4s rate=20/s concurrency=3 max-jobs=40 max-bytes=2k "
-            "group=json:key ordered=yes", ""),
+            "group=json:key ordered=yes group-rate=10/s group-backoff=1s", ""),
 }
 # The same, for the tubes of scripts.
 SCRIPTED = {
@@ -44,6 +45,8 @@ SCRIPTED = {
     "update": ("unique=json:key on-duplicate=update", "duplicate"),
     "groups": ("group=json:key group-concurrency=1", ""),
     "ordered": ("group=json:key ordered=yes", ""),
+    "group-backoff": ("group=json:key group-backoff=2s", ""),
+    "group-pause": ("group=json:key", ""),
     "redrive": ("max-attempts=1 dead-letter=f/redriven", "dead_lettered"),
     "bulk-retry": ("max-attempts=5 count-releases=no", ""),
 }
@@ -144,7 +147,7 @@ class RandomClient(Actor):
 class Application(Actor):
     """Shows the features for which a count of the policies is missing or ambiguous."""
 
-    SCRIPTS = ("resend_window", "on_duplicate", "group_concurrency", "ordered", "namespace")
+    SCRIPTS = ("resend_window", "on_duplicate", "group_concurrency", "ordered", "group_backoff", "namespace")
 
     def resend_window(self):
         job = body("resent", next(self.numbers))
@@ -176,6 +179,14 @@ class Application(Actor):
             jobs = [client.put(body(key, pri), pri=pri) for key, pri in (("a", 2), ("a", 1), ("b", 3))]
             client.bury(first := client.reserve(0)[0])
             return [first, client.reserve(0)[0]] == [jobs[0], jobs[2]]
+
+    def group_backoff(self):
+        closed = f"closed {next(self.numbers)}"
+        with self.client("group-backoff") as client:
+            delete_all(client)
+            jobs = [client.put(body(key, n), pri=n) for n, key in enumerate([closed, closed, "open"])]
+            client.release(client.reserve_job(jobs[0])[0], delay=60)
+            return client.reserve(0)[0] == jobs[2]
 
     def namespace(self):
         with self.client("default", True) as inside, self.client("default", False) as outside:
@@ -216,7 +227,7 @@ class Bulk(Actor):
 
 
 class Operator(Actor):
-    SCRIPTS = ("redrive", "restore", "import_binlog", "change_policy", "run_schedule")
+    SCRIPTS = ("redrive", "restore", "import_binlog", "change_policy", "run_schedule", "pause_group")
     PAUSE_S = 0.3
 
     def redrive(self):
@@ -263,6 +274,14 @@ class Operator(Actor):
 
     def run_schedule(self):
         return self.tool("schedule", "run", "manual")
+
+    def pause_group(self):
+        paused = f"paused {next(self.numbers)}"
+        with self.client("group-pause") as client:
+            delete_all(client)
+            jobs = [client.put(body(key, n), pri=n) for n, key in enumerate([paused, "open"])]
+            return (self.tool("pause", f"{NAMESPACE}/group-pause", "5s", "--group", paused)
+                    and client.reserve(0)[0] == jobs[1])
 
 
 class Features:

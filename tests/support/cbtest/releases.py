@@ -1,22 +1,22 @@
-"""Builds the programs of an earlier release from git history, once for each build folder.
+"""Builds the programs of an earlier release from git history, once for each host.
 
-    tests/run -m cbtest.releases COMMIT [--bin build/release/bin]
+    tests/run -m cbtest.releases COMMIT
 
-Prints the folder of the programs. CBTEST_RELEASES names a folder for the builds that several checkouts can share.
+Prints the folder of the programs. It is in ~/.cache/coolbeans, or in $CBTEST_CACHE.
 """
 
 import fcntl
 import os
-import pathlib
 import shutil
 import subprocess
 
-from cbtest import ROOT, testing
+from cbtest import CACHE, ROOT, testing
 
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "29a3497", "4865a57", "2f245bae", "2a020ae0", "42e8bb6f"  # 0.1.0 to 0.5.0
-SIXTH = "b500893e"
-LAST = SIXTH
+SIXTH, SEVENTH = "b500893e", "390ddb1c"
+LAST = SEVENTH
 GIT = ["git", "-C", ROOT, "-c", "safe.directory=*"]
+CANNOT_LOAD = 127  # the exit status of the dynamic linker
 PROGRAMS = ("coolbeans-node", "coolbeans-proxy", "coolbeans")
 # The last -O wins. The tests need an old release's behaviour, not its speed, and this halves the build time.
 UNOPTIMISED = '#!/bin/sh\nexec "$@" -O0 -g0\n'
@@ -47,13 +47,20 @@ def _build(into, commit):
     shutil.rmtree(source)
 
 
-def programs(options, commit=FIRST):
+def _starts(program):
+    """A cached program may need a library of a deleted clone, or of the system before an upgrade."""
+    if not program.exists():
+        return False
+    return subprocess.run([program, "--version"], capture_output=True, check=False).returncode != CANNOT_LOAD
+
+
+def programs(_options, commit=FIRST):
     """Returns the folder with the release's programs."""
-    folder = pathlib.Path(os.environ.get("CBTEST_RELEASES") or options.bin.parent / "releases").resolve()
+    folder = CACHE / "releases"
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / f"{commit}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (folder / commit / "bin").exists():
+        if not _starts(folder / commit / "bin/coolbeans-node"):
             _build(folder / commit, commit)
     return folder / commit / "bin"
 

@@ -4,11 +4,12 @@
 Each command line of that release's manual and help, and each route of its dashboard, runs without a terminal on a
 new cluster of each build. The exit status, the JSON's keys and types, and the jobs that remain must be equal. The new
 build may add keys, and accept what was a usage error. Any other difference must be in CORRECTIONS.
+The outcomes of the last release are cached beside its programs.
 """
 
-import concurrent.futures
 import dataclasses
 import functools
+import hashlib
 import json
 import pathlib
 import re
@@ -16,20 +17,16 @@ import shlex
 import subprocess
 import tempfile
 import urllib.parse
+import uuid
 
 import old_scripts_cluster as cluster
 from old_scripts_cluster import BURIED, DEAD, DELAYED, FINISHED, READY, RESERVED
+from old_scripts_corrections import CORRECTIONS
 
-from cbtest import ROOT, releases, testing, tool_calls
+from cbtest import CACHE, ROOT, releases, testing, tool_calls
 from cbtest.cluster import PATIENCE_S
 from cbtest.dashboard import Visitor
 from cbtest.testing import check, equal, say, until
-
-# (a pattern for the case, a pattern for its difference, words of its row on the upgrade page)
-CORRECTIONS = [
-    ("GET failures", r"lacks GET failures\S*condition=retrying", "`failures` honors `condition=retrying`"),
-    (r"^policy apply policies\.txt$", "exit status is 0, not 1", "`policy apply` with a lower `keep`"),
-]
 
 # These need systemd or more hosts, or never exit, so they are only parsed. The tests in ../docs run them.
 PARSED_ONLY = {"serve", "dev", "stop-safely", "member add", "member move", "member replace", "migrate start",
@@ -53,15 +50,16 @@ REQUESTS = [
       for route in ("jobs", "unfinished", "failures", "finished")),
     [f"GET {route}?tube={tube}" for tube in ("emails", "ledger", "missing", "")
      for route in ("overview", "policy", "groups", "schedules", "workers", "namespaces")],
-    *([f"GET job?id={job}", f"POST {route}?id={job}"] for route in ("delete", "kick", "redrive-job")
+    *([f"GET job?id={job}", f"POST {route}?id={job}"] for route in ("delete", "kick", "redrive-job", "take")
       for job in (READY, DEAD, FINISHED, DELAYED, RESERVED, BURIED)),
     *([f"GET {count}?tube={tube}{selection}", f"POST {route}?"] for selection in SELECTIONS
-      for count, route, tube in (("count", "clear", "emails"), ("redrive-count", "redrive", "failed"))),
+      for count, route, tube in (("count", "clear", "emails"), ("redrive-count", "redrive", "failed"),
+                                 ("retry-count", "retry", "emails"), ("bury-count", "bury", "emails"))),
     ["GET count?tube=reindex", "POST clear?"], ["GET count?tube=ledger&group=acme", "POST clear?"],
     ["GET redrive-count?tube=emails", "POST redrive?"], ["POST kick-buried?tube=emails"],
-    ["POST pause?tube=emails&time=1h"],
+    ["POST pause?tube=emails&time=1h"], ["POST pause-group?tube=exports&group=7&time=1h"], ["GET outage?"],
 ]
-PASSED_ON = "list", "tube", "state", "kicks", "fingerprint"
+PASSED_ON = "list", "tube", "state", "kicks", "reserves", "fingerprint"
 EXIT_USAGE = 2
 # A certificate and an older leader each change the way that a command takes.
 UPGRADED, WITH_TLS, OLD_DAEMONS = SETUPS = "upgraded", "with TLS", "old daemons"
@@ -99,38 +97,71 @@ def differences(old, new):
             *(f"has {fact}" for fact in new.state - old.state)}
 
 
-def compare(options, run, nodes, setups):
-    """Returns the last release's outcome, and the differences from it."""
-    old, new = releases.programs(options, options.release), options.bin
+@functools.cache
+def stored_outcomes(release):
+    """Returns the folder with the outcomes of that release. They hold while the code that measures them is the same."""
+    code = [pathlib.Path(__file__), pathlib.Path(cluster.__file__), *sorted(ROOT.glob("tests/support/cbtest/*.py"))]
+    folder = CACHE / "outcomes" / release / digest(b"".join(path.read_bytes() for path in code))
+    folder.mkdir(parents=True, exist_ok=True)
+    return folder
 
-    @functools.cache
-    def outcome(daemons, tool, tls):
-        with cluster.filled(options, daemons, tool, tls, nodes) as (c, worker):
-            return run(c, worker)
 
-    found = set()
-    for name in [] if EXIT_USAGE in outcome(old, old, False).statuses.values() else setups:
-        daemons, tls = old if name == OLD_DAEMONS else new, name == WITH_TLS
-        found |= {f"{name}: {text}" for text in differences(outcome(old, old, tls), outcome(daemons, new, tls))}
-    return outcome(old, old, False), found
+def digest(data):
+    return hashlib.sha256(data).hexdigest()[:16]
+
+
+class Case:
+    """`run(cluster, worker)` returns an Outcome."""
+
+    def __init__(self, options, name, run, nodes, setups):
+        self.options, self.name, self.run, self.nodes, self.setups = options, name, run, nodes, setups
+        self.old = releases.programs(options, options.release)
+
+    def outcome(self, daemons, tool, tls):
+        with cluster.filled(self.options, daemons, tool, tls, self.nodes) as (c, worker):
+            return self.run(c, worker)
+
+    def file(self, tls):
+        return stored_outcomes(self.options.release) / f"{digest(self.name.encode())}{'-tls' * tls}.json"
+
+    def old_outcome(self, tls):
+        path = self.file(tls)
+        if not path.exists():
+            new = path.with_suffix(f".{uuid.uuid4()}")
+            new.write_text(json.dumps(dataclasses.asdict(self.outcome(self.old, self.old, tls)), default=sorted))
+            new.replace(path)
+        stored = json.loads(path.read_text())
+        return Outcome(stored["statuses"], set(stored["shapes"]), set(stored["state"]))
+
+    def unexplained(self):
+        """Returns the differences from the last release that are not in CORRECTIONS."""
+        found = set()
+        for setup in [] if EXIT_USAGE in self.old_outcome(False).statuses.values() else self.setups:
+            daemons, tls = self.old if setup == OLD_DAEMONS else self.options.bin, setup == WITH_TLS
+            new = self.outcome(daemons, self.options.bin, tls)
+            found |= {f"{setup}: {text}" for text in differences(self.old_outcome(tls), new)}
+        left = {text for text in found
+                if not any(re.search(case, self.name) and re.search(what, text) for case, what, _ in CORRECTIONS)}
+        say("\n    ".join([f"{self.name[:110]}: {sorted(set(self.old_outcome(False).statuses.values()))}, "
+                           f"{len(found)} differences", *sorted(left)]))
+        if left:  # the stored outcome may be the odd one, and would then fail every later run
+            for tls in False, True:
+                self.file(tls).unlink(missing_ok=True)
+        return left
+
+    def is_broken(self):
+        left = self.unexplained()
+        # A status has figures that a young cluster has not always measured yet. Only those get a second try.
+        lacking = {text for text in left if re.search(r": lacks (JSON|GET )", text)}
+        return bool(left - lacking or lacking and lacking & self.unexplained())
 
 
 def compare_all(options, cases):
     """`cases` is {name: (a function that returns an Outcome, the number of nodes, the setups)}."""
-    def unexplained(name):
-        old, found = compare(options, *cases[name])
-        # A status has figures that a young cluster has not always measured yet. Only those get a second try.
-        if lacking := {text for text in found if re.search(r": lacks (JSON|GET )", text)}:
-            found -= lacking - compare(options, *cases[name])[1]
-        left = sorted(text for text in found
-                      if not any(re.search(case, name) and re.search(what, text) for case, what, _ in CORRECTIONS))
-        say("\n    ".join([f"{name[:110]}: {sorted(set(old.statuses.values()))}, {len(found)} differences", *left]))
-        return left
-
-    names = [name for name in cases if re.search(options.only, name)]
-    with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        broken = [name for name, left in zip(names, pool.map(unexplained, names)) if left]
-    say(f"{len(names)} cases")
+    part, parts = map(int, options.part.split("/"))
+    names = [name for name in cases if re.search(options.only, name)][part - 1::parts]
+    broken = [name for name in names if Case(options, name, *cases[name]).is_broken()]
+    say(f"{len(names)} of {len(cases)} cases")
     equal(broken, [], "cases with differences")
 
 
@@ -192,7 +223,7 @@ def run_line(old, command, line, c, worker):
 
 def old_lines(options, old):
     with tempfile.TemporaryDirectory(dir=options.work) as folder:
-        archive = subprocess.check_output([*releases.GIT, "archive", options.release, "README.md", "docs", "deploy"])
+        archive = subprocess.check_output([*releases.GIT, "archive", options.release])
         subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
         return sorted({*tool_calls.in_manual(pathlib.Path(folder)), *tool_calls.in_help(old)})
 
@@ -254,11 +285,6 @@ def abbreviations(options):
           [], "options that are refused now")
 
 
-def corrections_are_documented(_options):
-    page = (ROOT / "docs/operations/upgrade.md").read_text().split("\n### From ")[1]
-    equal([row for _, _, row in CORRECTIONS if row not in page], [], "corrections without a row")
-
-
 if __name__ == "__main__":
     testing.isolate()
     for hidden in "/etc/coolbeans", "/var/lib/coolbeans", "/run/systemd":  # for a path without a stand-in
@@ -267,6 +293,7 @@ if __name__ == "__main__":
     parser = testing.parser(__doc__)
     parser.add_argument("--release", default=releases.LAST, help="the commit to compare with")
     parser.add_argument("--only", default="", metavar="PATTERN", help="run only the cases that match")
+    parser.add_argument("--part", default="1/1", metavar="K/N", help="run every Nth case, from the Kth on")
     chosen = testing.parse(parser)
     releases.skip_without(chosen.release)
-    testing.main([corrections_are_documented, abbreviations, routes, command_lines], chosen)
+    testing.main([abbreviations, routes, command_lines], chosen)

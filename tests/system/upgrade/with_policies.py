@@ -15,7 +15,7 @@ from cbtest.load import Loads
 from cbtest.service import Service
 from cbtest.testing import check, equal, say, until
 
-OLD_LEVELS = {releases.THIRD: 5, releases.FOURTH: 6, releases.FIFTH: 7, releases.SIXTH: 7}
+OLD_LEVELS = {releases.THIRD: 5, releases.FOURTH: 6, releases.FIFTH: 7, releases.SIXTH: 7, releases.SEVENTH: 8}
 RECEIPTS = 6  # the feature level of resend-window and groups
 POLICIES = {
     "load-*": ["dedup-window=1h", "unique=body", "max-attempts=1000"],

@@ -1,0 +1,15 @@
+#!/usr/bin/env python3
+"""Each difference from the last release that old_scripts.py accepts has a row on the upgrade page."""
+
+from old_scripts_corrections import CORRECTIONS
+
+from cbtest import ROOT, testing
+
+
+def corrections_are_documented(_options):
+    page = (ROOT / "docs/operations/upgrade.md").read_text().split("\n### From ")[1]
+    testing.equal([row for _, _, row in CORRECTIONS if row not in page], [], "corrections without a row")
+
+
+if __name__ == "__main__":
+    testing.main([corrections_are_documented])
