@@ -74,7 +74,7 @@ def line_3(options):
     for test, kills, what in (("kill_leader", options.kills, "leader"), ("kill_all", options.all_kills, "all nodes")):
         figures = options.work / f"{test}.json"
         figures.unlink(missing_ok=True)
-        subprocess.run([sys.executable, ROOT / "tests/system/failover/kill.py", test, "--bin", options.bin, "--work", options.work,
+        subprocess.run([sys.executable, ROOT / "tests/bench/kills.py", test, "--bin", options.bin, "--work", options.work,
                         "--kills", str(kills), "--json", figures, "--seed", str(options.seed)], check=False)
         check(figures.exists(), f"{test} came to no figures")
         result = json.loads(figures.read_text())

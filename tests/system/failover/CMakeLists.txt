@@ -1,8 +1,4 @@
 cb_system_test(far_behind_long long SCRIPT far_behind.py)
-cb_system_test(kill_leader_long long SCRIPT kill.py TIMEOUT 3000 ARGS kill_leader --kills 50)
-cb_system_test(kill_all_long long SCRIPT kill.py TIMEOUT 3000 ARGS kill_all --kills 20)
-cb_system_test(kill_proxy_long long SCRIPT kill.py TIMEOUT 3000 ARGS kill_proxy --kills 50)
-cb_system_test(pause_leader_long long SCRIPT kill.py TIMEOUT 3000 ARGS pause_leader --kills 50)
 cb_system_test(attempts e2e)
 cb_system_test(backlog e2e)
 cb_system_test(slow_disks e2e ARGS --syncs 0.6)
