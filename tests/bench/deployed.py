@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures this build beside release 0.4.0, as it is deployed: with many proxies, TLS and distant nodes.
+"""Measures this build as it is deployed: with many proxies, TLS and distant nodes.
 
-    tests/run tests/bench/deployed.py [--rounds 5] [--seconds 3] [--other BIN] [--scale 1] [TABLE...]
+    tests/run tests/bench/deployed.py [--rounds 5] [--seconds 3] [--commit COMMIT | --other BIN] [--scale 1] [TABLE...]
 
     fleet      the leader's CPU time for a cycle of 50 producers and 50 workers, with 1 and 50 proxies
     threads    how 4 I/O threads share the work of 50 proxies with TLS (this build only)
@@ -25,14 +25,14 @@ import time
 
 import rounds
 import versus
-from cbtest import generator, releases
+from cbtest import generator
 from cbtest.bundles import FleetBundles
 from cbtest.distance import start_far_apart
 from cbtest.slow_disks import slow_down_syncs
 from cbtest.testing import check, equal, until
 
 HERE = pathlib.Path(__file__).resolve().parent
-OLD, NEW = "0.4.0", "this build"
+OLD, NEW = versus.OLD, versus.NEW
 PATIENCE_S = 1800
 LOOP, LEADER = "event loop, us per cycle", "leader, us per cycle"
 
@@ -154,9 +154,10 @@ def single(options):
         return {**rounds.columns(figures), "CPU us": generator.cpu_us(figures, "delete")}
 
     rounds.header("clients of one proxy", "build", *keys)
-    with cluster(options, options.builds[OLD]) as old, cluster(options, options.bin) as new:
+    with contextlib.ExitStack() as stack:
+        clusters = {name: stack.enter_context(cluster(options, build)) for name, build in options.builds.items()}
         for label, load in loads.items():
-            compare(options, label, lambda c, load=load: measure(c, load), keys, {OLD: old, NEW: new})
+            compare(options, label, lambda c, load=load: measure(c, load), keys, clusters)
 
 
 def fill(options, c, jobs):
@@ -219,11 +220,11 @@ def valkey(options):
 def main():
     tables = {table.__name__: table for table in (fleet, threads, sessions, distance, single, start, rolling, valkey)}
     p = rounds.parser(__doc__)
-    p.add_argument("--other", type=pathlib.Path, help="the programs of 0.4.0 (default: build them from git)")
+    versus.add_options(p)
     p.add_argument("--scale", type=float, default=1, help="multiplies the jobs of `start` and `rolling`")
     options = rounds.parse(p)
     check(set(options.tests) <= set(tables), f"the tables are {', '.join(tables)}")
-    options.builds = {OLD: (options.other or versus.build(releases.FOURTH)).resolve(), NEW: options.bin}
+    options.builds = versus.chosen_builds(options)
     for name in options.tests or tables:
         tables[name](options)
 

@@ -13,6 +13,7 @@ import subprocess
 import threading
 import time
 
+import rounds
 from cbtest import generator, testing
 from cbtest.cluster import Cluster
 from cbtest.measure import Peaks
@@ -104,4 +105,6 @@ if __name__ == "__main__":
     parser.add_argument("--mib", type=int, default=1024)
     parser.add_argument("--body", type=int, default=16384)
     parser.add_argument("--rate", type=int, default=2400)
-    testing.main([an_empty_node_joins], testing.parse(parser))
+    chosen = testing.parse(parser)
+    rounds.build(chosen, "chaos_load")
+    testing.main([an_empty_node_joins], chosen)

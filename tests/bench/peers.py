@@ -311,6 +311,8 @@ def main():
     options = rounds.parse(p)
     check(set(options.tests) <= set(LOADS), f"the loads are {', '.join(LOADS)}")
     names = present(options)
+    if loads := {"waitaof_load" if name == "waitaof" else PEERS[name].load for name in names} - {None}:
+        rounds.build(options, *loads)
     with rounds.PackagedCluster(options, "peers") as c:
         targets = {"coolbeans": Target(c.listen, list(c.pids().values()), None)}
         for build in options.other:

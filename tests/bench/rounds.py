@@ -2,6 +2,7 @@
 
 import pathlib
 import statistics
+import subprocess
 import time
 
 from cbtest import generator, testing
@@ -19,9 +20,24 @@ def parser(description):
     return p
 
 
+def build(options, *targets):
+    """Builds these helpers beside the programs of --bin, because scripts/run and scripts/test leave them out."""
+    folder = options.bin.parent
+    if not (folder / "CMakeCache.txt").exists():
+        return
+    has_tests = "CB_TESTS:BOOL=ON" in (folder / "CMakeCache.txt").read_text()
+    steps = [] if has_tests else [["-DCB_TESTS=ON", folder]]
+    for words in *steps, ["--build", folder, "--target", *targets]:
+        done = subprocess.run(["cmake", *words], capture_output=True, text=True, check=False)
+        testing.check(done.returncode == 0, f"cannot build {', '.join(targets)}; run scripts/test first:\n"
+                                            f"{done.stdout[-2000:]}{done.stderr[-2000:]}")
+
+
 def parse(p):
     testing.end_by_sigterm()
-    return testing.parse(p)
+    options = testing.parse(p)
+    build(options, "no_io_uring", "slow_disk", "small_map")
+    return options
 
 
 class PackagedCluster(Cluster):

@@ -1,18 +1,17 @@
 #!/usr/bin/env python3
-"""Measures Laravel's sequences of commands with one client, beside release 0.4.0.
+"""Measures Laravel's sequences of commands with one client.
 
-    tests/run tests/bench/sequences.py [--rounds 5] [--seconds 1] [--other FOLDER]
+    tests/run tests/bench/sequences.py [--rounds 5] [--seconds 1] [--commit COMMIT | --other FOLDER]
 
 The clusters have TLS, a round trip of 1 ms between all hosts, and a sync of 2 ms. The ratio in parentheses is this
-build divided by 0.4.0, which has no --early-delete. The times include the Python client's own work. The trips to the
-leader are counted on another cluster, whose proxy is so far away that nothing else matters.
+build divided by the other one, which runs without --early-delete. The times include the Python client's own work.
+The trips to the leader are counted on another cluster, whose proxy is so far away that nothing else matters.
 
 The second table has other queues with the same delays. Valkey has one replica and `appendfsync always`, and each of its
 commands is followed by WAIT 1. It is left out if valkey-server is missing.
 """
 
 import contextlib
-import pathlib
 import shutil
 import socket
 import statistics
@@ -21,7 +20,6 @@ import time
 import peers
 import rounds
 import versus
-from cbtest import releases
 from cbtest.beanstalk import Client, parse_address
 from cbtest.distance import relay, start_far_apart
 from cbtest.ports import free_address
@@ -29,7 +27,7 @@ from cbtest.slow_disks import slow_down_syncs
 from cbtest.testing import check, until
 from cbtest.web_clients import dispatch, entries, poll, run_job, web_request
 
-OLD, NEW = "0.4.0", "this build"
+OLD, NEW = versus.OLD, versus.NEW
 BODY = b"x" * 100
 ROUND_TRIP_S, SYNC_S, FAR_S = 0.001, 0.002, 0.05
 JOBS_A_SECOND = 500  # more than a worker can do
@@ -131,10 +129,10 @@ def compare_queues(options, c):
 
 def main():
     p = rounds.parser(__doc__)
-    p.add_argument("--other", type=pathlib.Path, help="the programs of 0.4.0 (default: build them from git)")
+    versus.add_options(p)
     p.set_defaults(seconds=1, work=rounds.TMPFS)
     options = rounds.parse(p)
-    builds = {OLD: (options.other or versus.build(releases.FOURTH)).resolve(), NEW: options.bin}
+    builds = versus.chosen_builds(options)
     trips = {}
     for label, build in builds.items():
         with cluster(options, build, 0, FAR_S, 0) as c:
@@ -148,7 +146,7 @@ def main():
             results = rounds.alternate(options, clusters, lambda c, name=name: measure(c, name, options.seconds, most))
             for label in builds:
                 rounds.row(name, label, trips[label][name], rounds.cell(results, label, "entries"),
-                           rounds.cell(results, label, "ms", (NEW, OLD) if label == NEW else None))
+                           rounds.cell(results, label, "ms", (NEW, OLD) if label == NEW and OLD in builds else None))
         compare_queues(options, clusters[NEW])
 
 

@@ -17,6 +17,7 @@ from cbtest import ROOT, generator, releases, testing
 from cbtest.cluster import Cluster
 
 FIRST_RELEASE = "29a3497"
+OLD, NEW = "other build", "this build"
 LOADS = {  # the words of `coolbeans bench`, and the command whose rate counts
     "puts": (["put", "-P", 64], "put"),
     "cycles": (["cycle", "-P", 64, "-C", 64], "delete"),
@@ -37,6 +38,18 @@ def build(commit):
         for words in (["--preset", "release", "-DCB_TESTS=OFF"], ["--build", "--preset", "release"]):
             subprocess.run(["cmake", *words], cwd=folder, env=releases.ENVIRONMENT, check=True, stdout=subprocess.DEVNULL)
     return binaries
+
+
+def add_options(parser):
+    other = parser.add_mutually_exclusive_group()
+    other.add_argument("--commit", help="compare with this commit, which is built from git")
+    other.add_argument("--other", type=pathlib.Path, help="compare with the programs in this folder")
+
+
+def chosen_builds(options):
+    """Returns {label: the folder of its programs}: the other build if an option names one, and then this build."""
+    other = options.other or options.commit and build(options.commit)
+    return {OLD: other.resolve(), NEW: options.bin} if other else {NEW: options.bin}
 
 
 def measure(binaries, options, words):
