@@ -4,8 +4,8 @@
 #   tests/package/image.sh WORK [BASE.tar]
 #
 # BASE.tar is a Debian 13 root that stands in for debian:13-slim; mmdebstrap makes one if it is not given. The image
-# stays in WORK/store. With KEEP_IMAGE=1, an image that is there already is not built again. With SAVE_AS=FILE, the image
-# is not tested but written to FILE, for `docker load`.
+# stays in WORK/store, and is built again only if its sources have changed. With SAVE_AS=FILE, the image is not tested but
+# written to FILE, for `docker load`.
 set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
@@ -42,8 +42,15 @@ build()
         -f "$ROOT/deploy/container/Dockerfile" -t coolbeans "$ROOT"
 }
 
-if [ -z "${KEEP_IMAGE-}" ] || ! store inspect --type image coolbeans >/dev/null; then
-    build
+# The guests' tests and the release check share one image, and may ask for it at the same time.
+exec 9>"$WORK/lock"
+flock 9
+sources="$BASE $(cd "$ROOT" && find CMakeLists.txt LICENSE README.md cmake deploy docs proto scripts src tests/package/image.sh \
+    -name __pycache__ -prune -o -type f -print0 | sort -z | xargs -0 cksum | cksum)"
+if [ "$(cat "$WORK/sources" 2>/dev/null)" != "$sources" ] || ! store inspect --type image coolbeans >/dev/null; then
+    rm -f "$WORK/sources"
+    build 9>&-
+    echo "$sources" >"$WORK/sources"
 fi
 if [ -n "${SAVE_AS-}" ]; then
     rm -f "$SAVE_AS.new"
