@@ -1,39 +1,44 @@
-"""Runs the commands of scripts/release and scripts/hunt, each with a log, after the build that it needs."""
+"""A check, and the queue in which scripts/release and scripts/hunt run checks side by side."""
 
 import contextlib
 import dataclasses
 import fcntl
+import math
 import os
 import pathlib
-import re
 import signal
 import subprocess
+import time
 import xml.etree.ElementTree
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 import summary
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 PASSED, FAILED, SKIPPED, NOT_RUN = OUTCOMES = "passed", "failed", "skipped", "not run"
 EXIT_SKIPPED = 77
-CTEST_RESULT = re.compile(r" *\d+/\d+ Test +#\d+: (?P<test>\S+) [. *]*(?P<outcome>\w+).* (?P<seconds>[\d.]+) sec")
+SLOTS = 4  # Most tests wait for daemons, so it takes four to keep two cores busy. CI runs as many.
+POLL_SECONDS = 0.05
 
 
 @dataclasses.dataclass(frozen=True)
 class Check:
     name: str  # GROUP/NAME
-    command: list[str]
-    preset: str | None = None  # that it needs built
+    command: tuple[str, ...]
+    inputs: tuple[str, ...] = (".",)  # git pathspecs of the tracked files on which its result depends
+    needs: tuple["Check", ...] = ()  # these prepare the clone, so they run first, whatever their last result was
+    seconds: float = 0  # an estimate, until it has a result
+    slots: int = 1  # with SLOTS it runs alone
+    locks: frozenset[str] = frozenset()  # checks that share one never run together
     reports: str | None = None  # a pattern for the JUnit files that it writes
-    is_ctest_test: bool = False  # NAME is one test of the command, which runs those of the whole group side by side
 
     @property
     def group(self) -> str:
         return self.name.partition("/")[0]
 
 
-def output_of(*command: str) -> str:
-    return subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout
+def output_of(*command: str, root: pathlib.Path = ROOT) -> str:
+    return subprocess.run(command, cwd=root, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
 @contextlib.contextmanager
@@ -49,68 +54,87 @@ def locked(path: pathlib.Path, waits: bool = True) -> Iterator[bool]:
         yield has_lock
 
 
-def execute(command: list[str], log: pathlib.Path, on_line: Callable[[str], None] | None = None) -> int:
-    """Returns the exit status. An interruption stops the command with all its processes."""
-    with log.open("a", buffering=1) as file:
-        print("$", *command, file=file)
-        with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE if on_line else file,
-                              stderr=file, errors="replace", process_group=0) as process:
-            try:
-                while on_line and process.stdout and (line := process.stdout.readline()):
-                    file.write(line)
-                    on_line(line)
-                return process.wait()
-            except (KeyboardInterrupt, SystemExit):
-                os.killpg(process.pid, signal.SIGTERM)
-                process.wait()
-                raise
+class Job:
+    """A running check. Its processes have their own group, so that `stop` reaches all of them."""
+
+    def __init__(self, check: Check, log: pathlib.Path) -> None:
+        self.check, self.began = check, time.monotonic()
+        self.reports = [log.with_suffix(".xml")] if check.command[0] == "ctest" else []
+        command = [*check.command, *(word for path in self.reports for word in ("--output-junit", str(path)))]
+        log.parent.mkdir(parents=True, exist_ok=True)
+        with log.open("w") as file:
+            print("$", *command, file=file, flush=True)
+            # With env, a missing program is a failed check.
+            self.process = subprocess.Popen(["env", *command], cwd=ROOT, stdin=subprocess.DEVNULL, stdout=file,
+                                            stderr=file, process_group=0)
+
+    def outcome(self) -> str:
+        if self.process.returncode != 0:
+            return SKIPPED if self.process.returncode == EXIT_SKIPPED else FAILED
+        # ctest and scripts/test exit with 0 after a skip.
+        reports = [*self.reports, *(ROOT.glob(self.check.reports) if self.check.reports else [])]
+        cases = (case for path in reports for case in xml.etree.ElementTree.parse(path).iter("testcase"))
+        return PASSED if all(summary.outcome(case) == PASSED for case in cases) else SKIPPED
+
+    def stop(self) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGTERM)
+        self.process.wait()
 
 
-def build(preset: str, log: pathlib.Path) -> bool:
-    with locked(ROOT / f"build/{preset}.lock"):
-        return (execute(["cmake", "--preset", preset], log) == 0
-                and execute(["cmake", "--build", "--preset", preset], log) == 0)
+def with_needs(checks: Iterable[Check]) -> Iterator[Check]:
+    for check in checks:
+        yield from with_needs(check.needs)
+        yield check
 
 
-class Runner:
-    def __init__(self) -> None:
-        self.built: set[str] = set()
+class Queue:
+    """Calls `begin(check)` for the path of its log, and `end(check, outcome, seconds)` unless it was stopped."""
+
+    def __init__(self, begin: Callable[[Check], pathlib.Path], end: Callable[[Check, str, float], None]) -> None:
+        self.begin, self.end = begin, end
+        self.passed: set[str] = set()
         for number in signal.SIGTERM, signal.SIGHUP:
             if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
                 signal.signal(number, signal.default_int_handler)
 
-    def prepare(self, check: Check, log: pathlib.Path) -> bool:
-        log.parent.mkdir(parents=True, exist_ok=True)
-        log.write_text("")
-        if check.preset is not None and check.preset not in self.built:
-            if not build(check.preset, log):
-                return False
-            self.built.add(check.preset)
-        return True
+    def next(self, waiting: list[Check], running: list[Check]) -> Check | None:
+        """Returns the check to start now."""
+        free = SLOTS - sum(check.slots for check in running)
+        for check in waiting:
+            is_ready = all(need.name in self.passed for need in check.needs)
+            is_locked = any(check.locks & other.locks for other in running)
+            # To wait for an empty queue would waste the cores, so those that run alone mostly come last.
+            if is_ready and not is_locked and not (running and check.slots == SLOTS):
+                return check if check.slots <= free else None  # shorter ones must not keep taking its slots
+        return None
 
-    def run_tests(self, checks: list[Check], log: pathlib.Path, record: Callable[[Check, str, float], None]) -> None:
-        """Records each outcome at once, because ctest writes no report if it is interrupted."""
-        by_test = {check.name.partition("/")[2]: check for check in checks}
-
-        def on_line(line: str) -> None:
-            if (found := CTEST_RESULT.match(line)) and (check := by_test.pop(found["test"], None)):
-                outcome = {"Passed": PASSED, "Skipped": SKIPPED}.get(found["outcome"], FAILED)
-                record(check, outcome, float(found["seconds"]))
-
-        if self.prepare(checks[0], log):
-            execute([*checks[0].command, "-R", f"^({'|'.join(by_test)})$"], log, on_line)
-        for check in by_test.values():
-            record(check, FAILED, 0)
-
-    def run(self, check: Check, log: pathlib.Path) -> str:
-        """Returns the outcome."""
-        if not self.prepare(check, log):
-            return FAILED
-        reports = [log.with_suffix(".xml")] if check.command[0] == "ctest" else []
-        status = execute([*check.command, *(word for path in reports for word in ("--output-junit", str(path)))], log)
-        if status != 0:
-            return SKIPPED if status == EXIT_SKIPPED else FAILED
-        # ctest and scripts/test exit with 0 after a skip.
-        reports += ROOT.glob(check.reports) if check.reports else []
-        cases = (case for path in reports for case in xml.etree.ElementTree.parse(path).iter("testcase"))
-        return PASSED if all(summary.outcome(case) == PASSED for case in cases) else SKIPPED
+    def run(self, checks: list[Check], cost: Callable[[Check], float] = lambda check: check.seconds,
+            limit: float = math.inf) -> None:
+        """Runs the checks after their needs, the longest first, for at most `limit` seconds."""
+        deadline = time.monotonic() + limit
+        checks = [check for check in checks if cost(check) < limit]
+        needs = {need.name: need for check in checks for need in with_needs(check.needs)}
+        chosen = {name: need for name, need in needs.items() if name not in self.passed}
+        chosen |= {check.name: check for check in checks}
+        waiting = sorted(chosen.values(), key=lambda check: (check.name not in needs, -cost(check)))
+        jobs: list[Job] = []
+        costs = {check.name: cost(check) for check in checks}
+        try:
+            while (left := deadline - time.monotonic()) > 0:
+                waiting = [check for check in waiting if check.name in needs or costs[check.name] < left]
+                if check := self.next(waiting, [job.check for job in jobs]):
+                    waiting.remove(check)
+                    jobs.append(Job(check, self.begin(check)))
+                elif job := next((job for job in jobs if job.process.poll() is not None), None):
+                    jobs.remove(job)
+                    if (outcome := job.outcome()) == PASSED:
+                        self.passed.add(job.check.name)
+                    self.end(job.check, outcome, time.monotonic() - job.began)
+                elif jobs:
+                    time.sleep(POLL_SECONDS)
+                else:
+                    return
+        finally:
+            for job in jobs:
+                job.stop()

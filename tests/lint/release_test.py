@@ -1,10 +1,13 @@
-"""scripts/release resumes, shares its work with a second run, and passes only if every check has at one commit.
-scripts/hunt divides its time, resumes, and keeps its findings."""
+"""scripts/release repeats only the checks whose inputs have changed, keeps failures, and can be stopped.
+scripts/hunt divides its time, takes its steps in turn, resumes, and keeps its findings."""
 
+import contextlib
+import io
 import multiprocessing
 import os
 import pathlib
 import signal
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -12,6 +15,9 @@ import unittest
 from cbtest.testing import until
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
+import check_results  # noqa: E402
+import check_table  # noqa: E402
+import checks  # noqa: E402
 import hunt  # noqa: E402
 import release  # noqa: E402
 
@@ -20,22 +26,31 @@ class Scripted(unittest.TestCase):
     def setUp(self):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.known = []
-        (self.dir / "commit").write_text("abc")
 
-    def add(self, name, script):
-        self.known.append(release.Check(name, ["sh", "-c", f"cd {self.dir}; echo {name} >>ran; {script}"]))
+    def stand_in(self, name, script="", **more):
+        return checks.Check(name, ("sh", "-c", f"cd {self.dir}; echo {name} >>ran; {script}"), **more)
+
+    def add(self, name, script="", **more):
+        self.known.append(self.stand_in(name, script, **more))
+        return self.known[-1]
 
 
 class Hunt(Scripted):
+    def setUp(self):
+        super().setUp()
+        self.source, self.is_committed, self.last_runs = "abc", True, {}
+
     def hunt(self, *arguments):
-        """Returns the exit status and the names of the steps that ran. Only those of the kind seeds repeat."""
+        """Returns the exit status and the names of the steps that ran. Only mutants do not repeat."""
         (self.dir / "ran").write_text("")
-        steps = [hunt.Step(check, repeats=check.group == "seeds") for check in self.known]
-        status = hunt.main(list(arguments), hunt.Hunt(self.dir / "hunt", (self.dir / "commit").read_text, steps))
+        steps = [hunt.Step(check, check.group != "mutants",
+                           last_run=lambda name=check.name: self.last_runs.get(name, 0)) for check in self.known]
+        status = hunt.main(list(arguments),
+                           hunt.Hunt(self.dir / "hunt", lambda: self.source, lambda: self.is_committed, steps))
         return status, (self.dir / "ran").read_text().split()
 
     def test_a_mutant_is_tried_once_for_each_source_and_a_finding_stays(self):
-        self.add("mutants/found", "")
+        self.add("mutants/found")
         self.add("mutants/missed", "test -e fixed")
         self.assertEqual(self.hunt("1"), (1, ["mutants/found", "mutants/missed"]))
         (self.dir / "fixed").touch()
@@ -43,91 +58,202 @@ class Hunt(Scripted):
         [finding] = (self.dir / "hunt/findings").iterdir()
         finding.unlink()
         self.assertEqual(self.hunt("1"), (0, []))
-        (self.dir / "commit").write_text("def")
+        self.source = "def"
         self.assertEqual(self.hunt("0"), (0, []))
         self.assertEqual(self.hunt("1"), (0, ["mutants/found", "mutants/missed"]))
 
     def test_kinds_take_turns_and_seeds_repeat(self):
         self.add("seeds/new", "test $(grep -c seeds ran) -lt 3")
-        self.add("mutants/found", "")
+        self.add("mutants/found")
         self.assertEqual(self.hunt("1"), (1, ["seeds/new", "mutants/found", "seeds/new", "seeds/new"]))
         self.assertEqual(self.hunt("1", "mutants"), (1, []))
 
+    def test_experiments_take_turns_also_across_sources(self):
+        for name in "abc":
+            self.add(f"chaos/{name}", f"test $(wc -l <ran) -lt 3 || {{ kill {os.getpid()}; exec sleep 60; }}")
+        self.assertEqual(self.hunt("1"), (0, ["chaos/a", "chaos/b", "chaos/c"]))  # the third is interrupted
+        self.source = "def"
+        self.assertEqual(self.hunt("1"), (0, ["chaos/c", "chaos/a", "chaos/b"]))
+
+    def test_the_long_test_with_the_oldest_result_is_first(self):
+        self.last_runs = {"long/new": 3, "long/old": 2}
+        for name in "new", "old", "never":
+            self.add(f"long/{name}", "false")
+        self.is_committed = False
+        self.assertEqual(self.hunt("1"), (0, []))
+        self.is_committed = True
+        self.assertEqual(self.hunt("1"), (1, ["long/never", "long/old", "long/new"]))
+
+    def test_a_failed_build_is_one_finding(self):
+        build = self.stand_in("preset/fuzz", "false")
+        self.add("fuzz/a", needs=(build,))
+        self.add("fuzz/b", needs=(build,))
+        self.assertEqual(self.hunt("1"), (1, ["preset/fuzz"]))
+
 
 class Release(Scripted):
+    def setUp(self):
+        super().setUp()
+        self.clone = self.dir / "clone"
+        self.clone.mkdir()
+        self.git("init")
+        self.commit("src/a.c")
+
+    def git(self, *words):
+        subprocess.run(["git", "-c", "user.name=t", "-c", "user.email=t@example.org", "-c", "commit.gpgsign=false",
+                        *words], cwd=self.clone, check=True, capture_output=True)
+
+    def commit(self, *paths):
+        for path in paths:
+            (self.clone / path).parent.mkdir(parents=True, exist_ok=True)
+            with (self.clone / path).open("a") as file:
+                file.write("# a change\n")
+        self.git("add", "--all")
+        self.git("commit", "--message=change")
+
     def results(self):
-        return release.Release(self.dir / "checks", (self.dir / "commit").read_text)
+        return check_results.Results(self.dir / "cache", self.clone)
 
     def release(self, *arguments):
-        """Returns the exit status and the names of the checks that ran."""
+        """Returns the exit status and the names of the checks that ran, sorted."""
         (self.dir / "ran").write_text("")
         status = release.main(list(arguments), self.known, self.results())
-        return status, (self.dir / "ran").read_text().split()
+        return status, sorted((self.dir / "ran").read_text().split())
 
-    def test_only_checks_that_have_not_passed_are_repeated(self):
-        self.add("a/fails", "test -e fixed")
+    def add_test(self, folder, name, text):
+        """Adds a stand-in with the inputs that the real table gives to a test with this script."""
+        script = self.dir / f"{name}.py"
+        script.write_text(text)
+        self.add(f"long/{name}", inputs=check_table.Test(name, folder, [str(script)], {}).inputs())
+
+    def test_a_commit_repeats_only_the_checks_with_that_input(self):
+        (self.dir / "helper.py").write_text('PAGE = "docs/operations/tls.md#changing-the-ca"\n')
+        self.add("ci/all")
+        self.add_test("tests/system/jobs", "jobs_a", "")
+        self.add_test("tests/system/jobs", "jobs_b", "")
+        self.add_test("tests/system/tls", "tls_page", "import helper\n")
+        self.add_test("tests/package", "package_install", "")
+        everything = sorted(check.name for check in self.known)
+        self.assertEqual(self.release(), (0, everything))
+        self.assertEqual(self.release(), (0, []))
+        for path, repeated in {"tests/system/jobs/a.py": ["ci/all", "long/jobs_a", "long/jobs_b"],
+                               "docs/operations/tls.md": ["ci/all", "long/package_install", "long/tls_page"],
+                               "docs/operations/backup.md": ["ci/all", "long/package_install"],
+                               "CONTRIBUTING.md": ["ci/all"],
+                               "tests/support/cbtest/cluster.py": everything,
+                               "src/a.c": everything}.items():
+            with self.subTest(path):
+                self.commit(path)
+                self.assertEqual(self.release(), (0, repeated))
+        self.git("revert", "--no-edit", "HEAD")
+        self.assertEqual(self.release(), (0, []))
+        self.git("clone", ".", "../second")
+        self.clone = self.dir / "second"
+        self.assertEqual(self.release(), (0, []))
+
+    def test_a_test_in_an_unknown_folder_depends_on_the_whole_tree(self):
+        self.add_test("tests/new", "new", "")
+        self.release()
+        self.commit("CONTRIBUTING.md")
+        self.assertEqual(self.release(), (0, ["long/new"]))
+
+    def test_another_command_is_another_check(self):
+        self.add("a/a")
+        self.release()
+        self.known = [self.stand_in("a/a", "false")]
+        self.assertEqual(self.release(), (1, ["a/a"]))
+
+    def test_a_failure_is_kept_until_a_retry_or_a_change(self):
+        fails = self.add("a/fails", "test -e fixed", inputs=("src",))
+        self.add("a/needs", needs=(fails,), inputs=("src",))
         self.add("a/skips", "test -e installed || exit 77")
-        self.add("b/passes", "")
-        self.assertEqual(self.release(), (1, ["a/fails", "a/skips", "b/passes"]))
-        (self.dir / "fixed").touch()
         self.assertEqual(self.release(), (1, ["a/fails", "a/skips"]))
         (self.dir / "installed").touch()
         self.assertEqual(self.release("--list"), (1, []))
-        self.assertEqual(self.release(), (0, ["a/skips"]))
-        self.assertRaises(SystemExit, self.release, "c/*")
-        self.assertEqual([self.results().result(check).failures for check in self.known], [1, 0, 0])
-        self.assertTrue(self.results().file(self.known[0], "failure-1.log").exists())
-
-    def test_no_result_of_another_source_counts(self):
-        self.add("a/passes", "")
-        self.add("b/edits", "test -e commit.new && mv commit.new commit; true")
-        (self.dir / "commit.new").write_text("def")
-        self.assertRaises(SystemExit, self.release)
-        self.assertEqual(self.release(), (0, ["a/passes", "b/edits"]))
-        (self.dir / "commit").write_text("abc")
-        self.assertEqual(self.release(), (0, ["b/edits"]))
-        (self.dir / "commit").write_text("")  # a file differs from the commit
-        self.assertRaises(SystemExit, self.release)
-
-    def test_a_test_that_ctest_skips_has_not_passed(self):
-        # The sample skips on purpose, because ctest then exits with 0.
-        (self.dir / "CTestTestfile.cmake").write_text(
-            'add_test(t sh -c "exit 77")\nset_tests_properties(t PROPERTIES SKIP_RETURN_CODE 77)\n')
-        self.known.append(release.Check("long/t", ["ctest", "--test-dir", str(self.dir)]))
-        self.assertEqual(self.release(), (1, []))
-        self.assertEqual(self.results().result(self.known[0]).outcome, release.SKIPPED)
-
-    def test_the_tests_of_one_ctest_run_side_by_side_and_each_has_its_result(self):
-        # The samples "one" and "two" poll for each other. "skips" skips on purpose, to show that this is recorded.
-        scripts = {"one": "touch 1; until test -e 2; do sleep 0.1; done", "fails": "test -e fixed",
-                   "two": "touch 2; until test -e 1; do sleep 0.1; done", "skips": "test -e fixed || exit 77"}
-        (self.dir / "CTestTestfile.cmake").write_text("".join(
-            f'add_test({name} sh -c "echo {name} >>ran; {script}")\n'
-            f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 20)\n"
-            for name, script in scripts.items()))
-        command = ["ctest", "--test-dir", str(self.dir), "-j3"]
-        self.known = [release.Check(f"long/{name}", command, is_ctest_test=True) for name in (*scripts, "missing")]
-        self.assertEqual(self.release()[0], 1)
-        self.assertEqual([self.results().result(check).outcome for check in self.known],
-                         ["passed", "failed", "passed", "skipped", "failed"])
+        self.assertEqual(self.release(), (1, ["a/skips"]))
+        self.commit("src/a.c")
+        self.assertEqual(self.release("*fails"), (1, ["a/fails"]))
         (self.dir / "fixed").touch()
-        self.known.pop()
-        status, ran = self.release()
-        self.assertEqual((status, sorted(ran)), (0, ["fails", "skips"]))
+        self.assertEqual(self.release(), (1, ["a/skips"]))
+        self.assertEqual(self.release("--retry"), (0, ["a/fails", "a/needs"]))
+        self.assertEqual(self.release("--again", "a/skips"), (0, ["a/skips"]))
+        self.assertRaises(SystemExit, self.release, "c/*")
+        with contextlib.redirect_stdout(io.StringIO()) as table:
+            self.release()
+        log = self.results().file(fails, "failure-1.log")
+        self.assertRegex(table.getvalue(), f"a/fails +passed.*{log}")
+        self.assertTrue(log.exists())
 
-    def test_a_second_run_takes_other_checks_and_an_interrupted_check_is_repeated(self):
-        # The sleep keeps the check running until the test interrupts it; nothing waits for its end.
+    def test_a_need_runs_whenever_a_check_is_due(self):
+        build = self.stand_in("preset/a", "touch built", inputs=("src",))
+        self.add("a/a", "rm built", needs=(build,))
+        self.assertEqual(self.release(), (0, ["a/a", "preset/a"]))
+        self.assertEqual(self.release(), (0, []))
+        self.commit("README.md")
+        self.assertEqual(self.release(), (0, ["a/a", "preset/a"]))
+
+    def test_no_result_counts_if_the_source_changes_meanwhile(self):
+        self.add("a/edits", "test -e once || echo >>clone/src/a.c; touch once")
+        self.assertRaises(SystemExit, self.release)
+        self.assertRaises(SystemExit, self.release)  # a file differs from the commit
+        self.git("checkout", ".")
+        self.assertEqual(self.release(), (0, ["a/edits"]))
+
+    def test_each_test_of_ctest_has_its_result_and_a_skip_is_no_pass(self):
+        # The sample skips on purpose, because ctest then exits with 0.
+        statuses = {"passes": 0, "fails": 1, "skips": 77}
+        (self.dir / "CTestTestfile.cmake").write_text("".join(
+            f'add_test({name} sh -c "exit {status}")\nset_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n'
+            for name, status in statuses.items()))
+        ctest = "ctest", "--test-dir", str(self.dir), "--no-tests=error", "-R"
+        self.known = [checks.Check(f"long/{name}", (*ctest, name)) for name in (*statuses, "missing")]
+        self.assertEqual(self.release(), (1, []))
+        self.assertEqual([self.results().get(check).outcome for check in self.known],
+                         ["passed", "failed", "skipped", "failed"])
+
+    def test_checks_run_side_by_side_unless_they_are_alone_or_share_a_lock(self):
+        # The first two poll for each other. The others fail if they meet during their sleep.
+        for own, other in "12", "21":
+            meet = f"touch {own}; timeout 20 sh -c 'until test -e {other}; do sleep 0.05; done'"
+            self.add(f"pair/{own}", f"mkdir in-{own}; {meet} && rmdir in-{own}")
+            self.add(f"locked/{own}", "mkdir in-lock && sleep 0.2 && rmdir in-lock", locks=frozenset("a"))
+        self.add("alone/a", "sleep 0.1; ! ls -d in-*", slots=checks.SLOTS, seconds=1)
+        self.assertEqual(self.release()[0], 0)
+
+    def test_the_longest_is_first_and_its_last_pass_gives_its_length(self):
+        for name, seconds in ("short", 1), ("long", 500), ("middle", 50):
+            self.add(f"a/{name}", seconds=seconds, slots=checks.SLOTS)
+        self.assertEqual(self.release("--minutes=2"), (1, ["a/middle", "a/short"]))
+        self.assertEqual((self.dir / "ran").read_text().split(), ["a/middle", "a/short"])
+        self.release()
+        self.commit("src/a.c")
+        self.assertEqual(self.release("--minutes=2")[0], 0)
+
+    def add_slow(self):
+        # The sleep keeps the check running until it is stopped; nothing waits for its end.
+        self.add("a/passes", slots=checks.SLOTS)
         self.add("a/slow", "test -e quick || { echo $$ >pid.new; mv pid.new pid; exec sleep 60; }")
-        self.add("b/passes", "")
-        first = multiprocessing.get_context("fork").Process(target=self.release)
-        first.start()
-        until("the slow check runs", 20, (self.dir / "pid").exists)
-        self.assertEqual(self.release(), (1, ["b/passes"]))
-        os.kill(first.pid, signal.SIGTERM)
-        first.join()
+
+    def check_only_slow_is_left(self):
         self.assertRaises(ProcessLookupError, os.kill, int((self.dir / "pid").read_text()), 0)
         (self.dir / "quick").touch()
         self.assertEqual(self.release(), (0, ["a/slow"]))
+
+    def test_a_signal_loses_only_the_running_check(self):
+        self.add_slow()
+        first = multiprocessing.get_context("fork").Process(target=self.release)
+        first.start()
+        until("the slow check runs", 20, (self.dir / "pid").exists)
+        os.kill(first.pid, signal.SIGTERM)
+        first.join()
+        self.check_only_slow_is_left()
+
+    def test_the_time_limit_stops_a_check_that_takes_longer_than_expected(self):
+        self.add_slow()
+        self.release("a/passes")
+        until("the slow check has started before the limit", 20,
+              lambda: self.release("--minutes=0.01")[0] == 1 and (self.dir / "pid").exists())
+        self.check_only_slow_is_left()
 
 
 if __name__ == "__main__":
