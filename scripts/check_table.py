@@ -23,6 +23,7 @@ SUPPORT = ("tests/CMakeLists.txt", "tests/run", "tests/support", "tests/history"
 DAEMON_SUPPORT = ("tests/system/CMakeLists.txt", "tests/system/resources/slow_disk.c", "tests/system/laravel/app.php",
                   "docs/read_backup.py")
 NODE_CLIENTS = "tests/system/protocol/clients/node"
+LINKS = ("tests/lint/links.py", "tests/lint/lintlib.py")
 MACHINES = ("tests/package/lib.sh", "tests/package/machine.sh")
 
 # A test of ctest depends on PRODUCT, SUPPORT, its folder, the paths that its script names (see `named_by`), and each
@@ -35,12 +36,12 @@ ALSO_READS: dict[str, Paths] = {
     "tests/chaos/*": (*DAEMON_SUPPORT, NODE_CLIENTS),
     "tests/system/*": DAEMON_SUPPORT,
     "tests/system/docs/docs_on_hosts_*": (*MANUAL, *MACHINES),
-    "tests/system/docs/docs_built_site": (*MANUAL, "CONTRIBUTING.md", "tests/system/jobs/browser.py"),
-    "tests/system/docs/docs_installed": (*MANUAL, "tests/lint"),
+    "tests/system/docs/docs_built_site": MANUAL,
+    "tests/system/docs/docs_installed": (*MANUAL, *LINKS),
     "tests/system/upgrade/upgrade_old_scripts_*": ("tests/system/docs/parse_command.c",),
     "tests/package/*": (),
-    "tests/package/package_*": (*MANUAL, NODE_CLIENTS, "tests/lint/links.py", "tests/lint/lintlib.py"),
-    "tests/package/package_tarball": ("tests/system/upgrade",),
+    "tests/package/package_*": (*MANUAL, NODE_CLIENTS, *LINKS),
+    "tests/package/package_tarball": ("tests/system/upgrade/stored*",),
     "tests/guest/*": (*MANUAL, *DAEMON_SUPPORT, *MACHINES, "tests/package/image.sh"),
     "tests/guest/guest_kubernetes": ("tests/system/kubernetes",),
 }
