@@ -91,6 +91,14 @@ class Hunt(Scripted):
         self.assertEqual(self.hunt("1"), (1, ["preset/fuzz"]))
 
 
+class Table(unittest.TestCase):
+    def test_each_input_exists(self):
+        """After a file has moved, its former path would silently match nothing."""
+        rows = *check_table.ALSO_READS.values(), check_table.IMAGE, check_table.FROM_SOURCE, check_table.QUICK_TESTS
+        paths = {path.removeprefix(":!") for row in (*rows, check_table.FUZZERS) for path in row}
+        self.assertEqual([path for path in paths if not any(checks.ROOT.glob(path))], [])
+
+
 class Release(Scripted):
     def setUp(self):
         super().setUp()
