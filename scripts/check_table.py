@@ -17,7 +17,7 @@ Paths = tuple[str, ...]
 
 # The scripts that only choose checks are left out. A check's command and the list of its inputs are in its key.
 PRODUCT = ("src", "proto", "cmake", "deploy", "scripts", "CMakeLists.txt", "CMakePresets.json", "LICENSE",
-           ".gitattributes", ":!scripts/check_table.py", ":!scripts/release*", ":!scripts/hunt*")
+           ".gitattributes", ".gitignore", ":!scripts/check_table.py", ":!scripts/release*", ":!scripts/hunt*")
 MANUAL = ("docs", "README.md")
 SUPPORT = ("tests/CMakeLists.txt", "tests/run", "tests/support", "tests/history")
 DAEMON_SUPPORT = ("tests/system/CMakeLists.txt", "tests/system/resources/slow_disk.c", "tests/system/laravel/app.php",
