@@ -286,8 +286,9 @@ class Running(Tables):
 
     def live(self, data):
         state = State(data / "state/db/data.mdb")
-        found = [p for p in state.tables() if p.what == BIG_VALUE and KEPT in state.data[p.at:p.at + p.length]]
-        return found if state.is_of_one_moment() else None
+        if not state.is_of_one_moment():  # before the walk, which can take longer than two commits
+            return None
+        return [p for p in state.tables() if p.what == BIG_VALUE and KEPT in state.data[p.at:p.at + p.length]]
 
     def mend(self, rig):
         came = self.wait(rig, PASS_S, lambda: False)
