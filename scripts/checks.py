@@ -54,8 +54,24 @@ def locked(path: pathlib.Path, waits: bool = True) -> Iterator[bool]:
         yield has_lock
 
 
+@contextlib.contextmanager
+def deferred_signals() -> Iterator[list[int]]:
+    """Yields the signals so far, and raises KeyboardInterrupt after the block. Within it, that could lose a process."""
+    received: list[int] = []
+    before = {number: signal.signal(number, lambda number, _: received.append(number))
+              for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+              if signal.getsignal(number) != signal.SIG_IGN}  # as under nohup
+    try:
+        yield received
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+    if received:
+        raise KeyboardInterrupt
+
+
 class Job:
-    """A running check. Its processes have their own group, so that `stop` reaches all of them."""
+    """A running check. Its processes have their own group, so that `stop_all` reaches all of them."""
 
     def __init__(self, check: Check, log: pathlib.Path) -> None:
         self.check, self.began = check, time.monotonic()
@@ -76,10 +92,13 @@ class Job:
         cases = (case for path in reports for case in xml.etree.ElementTree.parse(path).iter("testcase"))
         return PASSED if all(summary.outcome(case) == PASSED for case in cases) else SKIPPED
 
-    def stop(self) -> None:
+
+def stop_all(jobs: list[Job]) -> None:
+    for job in jobs:
         with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.process.pid, signal.SIGTERM)
-        self.process.wait()
+            os.killpg(job.process.pid, signal.SIGTERM)
+    for job in jobs:
+        job.process.wait()
 
 
 def with_needs(checks: Iterable[Check]) -> Iterator[Check]:
@@ -94,9 +113,6 @@ class Queue:
     def __init__(self, begin: Callable[[Check], pathlib.Path], end: Callable[[Check, str, float], None]) -> None:
         self.begin, self.end = begin, end
         self.passed: set[str] = set()
-        for number in signal.SIGTERM, signal.SIGHUP:
-            if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
-                signal.signal(number, signal.default_int_handler)
 
     def next(self, waiting: list[Check], running: list[Check]) -> Check | None:
         """Returns the check to start now."""
@@ -120,8 +136,9 @@ class Queue:
         waiting = sorted(chosen.values(), key=lambda check: (check.name not in needs, -cost(check)))
         jobs: list[Job] = []
         costs = {check.name: cost(check) for check in checks}
-        try:
-            while (left := deadline - time.monotonic()) > 0:
+        with deferred_signals() as signals, contextlib.ExitStack() as stack:
+            stack.callback(stop_all, jobs)
+            while not signals and (left := deadline - time.monotonic()) > 0:
                 waiting = [check for check in waiting if check.name in needs or costs[check.name] < left]
                 if check := self.next(waiting, [job.check for job in jobs]):
                     waiting.remove(check)
@@ -135,6 +152,3 @@ class Queue:
                     time.sleep(POLL_SECONDS)
                 else:
                     return
-        finally:
-            for job in jobs:
-                job.stop()
