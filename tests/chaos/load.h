@@ -51,7 +51,7 @@ struct load_options {
     double rate; /* puts a second of all producers together */
     uint64_t seed;
     const char *history;
-    uint64_t patience_ns; /* how long a stop or a drain may take */
+    uint64_t patience_ns; /* how long a stop may take, or a drain without a job */
     bool is_plain; /* no pauses of tubes, no short ttrs, no connections that end by themselves */
     bool sends_errors; /* workers send error texts */
 };

@@ -56,6 +56,7 @@ static void counted(struct load_conn *c, const struct hist_record *r)
 void load_drain_answered(struct load_conn *c, const struct hist_record *r)
 {
     if (r->op == HIST_RESERVE && r->result == HIST_OK) {
+        c->load->phase_since_ns = c->load->now_ns; /* a slow drain is not a stuck one */
         load_send_job(c, HIST_DELETE, r->id);
         load_send_reserve(c, 0);
     } else if (r->op == HIST_RESERVE) {

@@ -32,7 +32,7 @@ static const char usage[] =
     "                 (24, 32, 6, 4, 0)\n"
     "  --rate=N       jobs put a second (2400)\n"
     "  --seed=N       of what they do (1)\n"
-    "  --patience=S   how long the end of work and the drain may take (90)\n"
+    "  --patience=S   how long the end of work may take, and the drain without a job (90)\n"
     "  --plain        nothing that makes a client wait by design\n"
     "  --errors       workers send error texts\n";
 

@@ -52,7 +52,9 @@ def without_times(record):
 def compare(rig, member, seen):
     tool, rng, shown = rig.cluster.tool.using(rig.cluster.via_proxy, "--timeout=60s"), random.Random(member), []
     with only(rig, member) as host:
-        since_ms = tool.json("jobs", "--finished", "--limit", 1, host=host)["complete_since_ms"]
+        # A member refuses requests while its history's thread, which has a low priority, gets no CPU or disk.
+        since_ms = json.loads(until(f"the history of {member}", 120, lambda: tool(
+            "jobs", "--finished", "--limit", 1, "--json", host=host, code=(0, 1)).stdout, every=1))["complete_since_ms"]
         comparison = Comparison(seen, TUBES, since_ms, time.time_ns() - time.monotonic_ns())
         for n, record in enumerate(records(tool, host), 1):
             comparison.add(record)

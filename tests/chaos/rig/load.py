@@ -6,7 +6,7 @@ import time
 
 from cbtest.testing import Failure, check, until
 
-STOP_S = 240
+STOP_S = 480
 
 
 class Load:

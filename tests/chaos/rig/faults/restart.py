@@ -9,8 +9,10 @@ class Fault(Base):
     LOW, HIGH = 0.05, 1.0
 
     def harm(self, rig):
-        status = rig.daemon(self.target).terminate()
-        check(status == 0, f"{self.target} ended with {status} after SIGTERM: {rig.daemon(self.target).last_words()}")
+        daemon = rig.daemon(self.target)
+        is_down = not daemon.wanted or daemon.again_ns != 0  # by another fault, whose exit status it still has
+        status = daemon.terminate()
+        check(is_down or status == 0, f"{self.target} ended with {status} after SIGTERM: {daemon.last_words()}")
 
     def mend(self, rig):
         rig.daemon(self.target).start()
