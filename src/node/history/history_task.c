@@ -10,8 +10,10 @@
 
 /* A fault that repeats must not keep the disk busy. */
 #define RETRY_MS 5000
-/* Limits a transaction, because the write-ahead log holds every page that it changes. */
+/* These limit a transaction, because the write-ahead log holds every page that it changes. If the
+ * file had no space for those pages, the log could never be emptied. */
 #define EVENTS_MAX 8192
+#define EVENT_BYTES_MAX CB_MIB
 /* Stays free on the file's disk, because even deleting records needs space. */
 #define DISK_MARGIN (16 * CB_MIB)
 
@@ -142,10 +144,12 @@ static void pass_mark(struct history_store *s, struct history_mark mark, bool fo
  * file lacks. */
 static void select_events(struct history_store *s, struct cb_span *rest, struct cb_buf *out)
 {
+    const size_t bytes = rest->len;
     for (struct history_item *item; (item = history_batch_next(rest)) != NULL;) {
         if (item->step == CB_STEP_NONE) {
             pass_mark(s, item->mark, item->follows_loss);
-            if (cb_buf_len(out) >= EVENTS_MAX * sizeof(void *)) {
+            if (cb_buf_len(out) >= EVENTS_MAX * sizeof(void *) ||
+                bytes - rest->len >= EVENT_BYTES_MAX) {
                 return;
             }
         } else if (!s->is_ahead) {

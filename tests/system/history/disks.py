@@ -20,6 +20,40 @@ def cycles(c, seconds, body=4000):
     return figures["commands"]["put"]["p99_9_us"] / 1000
 
 
+def await_new_records(c):
+    with c.client() as client:
+        def is_recorded():
+            """The waiting records can fill the disk once more, and a query fails while the history catches up."""
+            job = run_job(client, b"x")
+            done = c.tool("jobs", "--finished", "-n", 1, "--json", c.via_nodes, code=(0, 1))
+            return done.returncode == 0 and [record["id"] for record in json.loads(done.stdout)["jobs"]] == [job]
+
+        until("new records", 30, is_recorded, every=0.5)
+
+
+def a_burst_leaves_space_for_its_checkpoint(options):
+    with Cluster(options, "burst", nodes=1) as c, Disk(c.dir, "small", 16) as disk, c.client() as client:
+        def put(count):
+            list(client.pipelined([b"put 0 0 60 4200\r\n" + b"x" * 4200] * count))
+
+        (c.data["n1"] / "history").symlink_to(disk.base)
+        keep(c, "*", "keep=1h")
+        await_new_records(c)
+        client.use("burst")
+        subprocess.run(["fsfreeze", "--freeze", disk.base], check=True)
+        try:
+            put(1)
+            time.sleep(2.5)  # the history blocks on that job, so the next ones arrive as one batch
+            put(950)
+        finally:
+            subprocess.run(["fsfreeze", "--unfreeze", disk.base], check=True)
+        for _ in range(4):
+            time.sleep(1.5)  # each of these is a batch too
+            put(200)
+        await_new_records(c)
+        c.stop_all()
+
+
 def it_hangs_or_fills(options):
     with Cluster(options, "hangs", nodes=1) as c, Disk(c.dir, "small", 32) as disk:
         (c.data["n1"] / "history").symlink_to(disk.base)
@@ -35,14 +69,7 @@ def it_hangs_or_fills(options):
             c.tool("jobs", "--finished", c.via_nodes, code=1)
         finally:
             subprocess.run(["fsfreeze", "--unfreeze", disk.base], check=True)
-        with c.client() as client:
-            def is_recorded():
-                """The waiting records can fill the disk once more, and a query fails while the history catches up."""
-                job = run_job(client, b"x")
-                done = c.tool("jobs", "--finished", "-n", 1, "--json", c.via_nodes, code=(0, 1))
-                return done.returncode == 0 and [record["id"] for record in json.loads(done.stdout)["jobs"]] == [job]
-
-            until("new records", 30, is_recorded, every=0.5)
+        await_new_records(c)
         c.stop_all()
 
 
@@ -70,4 +97,4 @@ def it_yields_to_jobs(options):
 
 if __name__ == "__main__":
     testing.isolate()
-    testing.main([it_hangs_or_fills, it_yields_to_jobs])
+    testing.main([a_burst_leaves_space_for_its_checkpoint, it_hangs_or_fills, it_yields_to_jobs])
