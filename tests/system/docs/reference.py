@@ -71,7 +71,7 @@ def host_sizes(options):
             samples = c.samples("n1")
             budget = samples["coolbeans_memory_budget_bytes"]
             capacity = budget * SAMPLE / (budget - samples["coolbeans_memory_free_bytes"])
-            needed_gib = 2 * count * c.counter("n1", "store_live_bytes") / SAMPLE / UNITS["GiB"] + 1
+            needed_gib = 3 * count * c.counter("n1", "store_live_bytes") / SAMPLE / UNITS["GiB"] + 1
             say(f"{memory} {unit}: {capacity:.0f} jobs fit, and {count} need {needed_gib:.1f} GiB of disk space")
             check(count <= capacity < 1.25 * count and needed_gib <= int(disk_gib), "the row is wrong")
 
