@@ -30,6 +30,7 @@ struct sim_firewall {
     uint32_t kept[HOSTS];
     struct paths now, before;
     uint64_t changed_ns; /* when the paths or the leader last changed */
+    uint64_t served_ns;  /* when a leader last served */
     uint64_t leader, term;
     struct {
         uint64_t term, successor, ns;
@@ -419,7 +420,9 @@ static void on_poll(void *arg)
         f->term = core_view(leader->core)->term;
         f->changed_ns = sim_now(s);
     }
-    if (leader == NULL && sim_now(s) >= f->changed_ns + PROGRESS_NS + SUCCESSOR_WAIT_NS) {
+    if (leader != NULL) {
+        f->served_ns = sim_now(s);
+    } else if (sim_now(s) >= f->served_ns + PROGRESS_NS) {
         sim_fail(s, "P17", "no member serves behind the firewall");
     }
     bool is_due = sim_now(s) >= progress_due_ns(f);
@@ -441,6 +444,7 @@ void sim_firewall_begin(struct sim *s)
 {
     struct sim_firewall *f = s->firewall = cb_calloc(1, sizeof *f);
     s->counters.firewalls++;
+    f->served_ns = sim_now(s);
     place_proxies(s);
     if (sim_one_in(s, 4)) {
         sim_trace(s, "the firewall spares open connections");
