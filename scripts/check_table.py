@@ -15,7 +15,7 @@ from checks import ROOT, SLOTS, Check, output_of
 
 Paths = tuple[str, ...]
 
-# The scripts that only choose checks are left out. A check's command and the list of its inputs are in its key.
+# The scripts that only choose checks are left out. A check's commands and the list of its inputs are in its key.
 PRODUCT = ("src", "proto", "cmake", "deploy", "scripts", "CMakeLists.txt", "CMakePresets.json", "LICENSE",
            ".gitattributes", ".gitignore", ":!scripts/check_table.py", ":!scripts/release*", ":!scripts/hunt*")
 MANUAL = ("docs", "README.md")
@@ -32,13 +32,15 @@ ALSO_READS: dict[str, Paths] = {
     "tests/unit/*": ("tests/model", "tests/sim"),
     "tests/model/*": (),
     "tests/sim/*": ("tests/model",),
+    "tests/sim/sim_tool_ledger": ("tests/lint/lintlib.py",),
     "tests/differential/*": DAEMON_SUPPORT,
     "tests/chaos/*": (*DAEMON_SUPPORT, NODE_CLIENTS),
     "tests/system/*": DAEMON_SUPPORT,
     "tests/system/docs/docs_on_hosts_*": (*MANUAL, *MACHINES),
     "tests/system/docs/docs_built_site": MANUAL,
     "tests/system/docs/docs_installed": (*MANUAL, *LINKS),
-    "tests/system/upgrade/upgrade_old_scripts_*": ("tests/system/docs/parse_command.c",),
+    "tests/system/upgrade/upgrade_old_scripts_*": ("tests/system/docs/parse_command.c",
+                                                   "tests/system/docs/CMakeLists.txt"),
     "tests/package/*": (),
     "tests/package/package_*": (*MANUAL, NODE_CLIENTS, *LINKS),
     "tests/package/package_tarball": ("tests/system/upgrade/stored*",),
@@ -50,7 +52,8 @@ FROM_SOURCE = (*PRODUCT, *SUPPORT, *MACHINES, "tests/package/source.sh", "docs/o
 # The tests that scripts/test runs. It also lints all other files, but CI repeats that after every commit.
 QUICK_TESTS = ("tests/lint", "tests/unit", "tests/model", "tests/sim", "tests/skips.txt", *DAEMON_SUPPORT,
                *(f"tests/system/{name}.py" for name in ("protocol/smoke", "protocol/process", "jobs/commands",
-                                                        "restart/restart", "namespaces/caps")))
+                                                        "restart/restart", "namespaces/caps")),
+               *(f"tests/system/{name}/CMakeLists.txt" for name in ("protocol", "jobs", "restart", "namespaces")))
 FUZZERS = (*PRODUCT, *SUPPORT, "tests/fuzz", "tests/unit/proxy/protocol/transcript.*")
 
 IDLE = ("chrt", "--idle", "0")  # for a build, which then uses the time that waiting tests leave
@@ -140,7 +143,7 @@ def with_thread_sanitizer() -> Iterator[Check]:
         folders[test.folder].append(test)
     for folder, tests in folders.items():
         names = "|".join(test.name for test in tests)
-        inputs = tuple(sorted({path for test in tests for path in test.inputs()}))
+        inputs = tuple(sorted({"tests/tsan.supp"}.union(*(test.inputs() for test in tests))))
         yield Check(f"tsan/{folder.rpartition('/')[2]}", ctest("tsan", "-j2", "--timeout", "300", "-R", f"^({names})$"),
                     (".",) if "." in inputs else inputs, (build("tsan"),), 5 * len(tests),
                     max(2, *(test.slots() for test in tests)))

@@ -4,7 +4,6 @@ import contextlib
 import dataclasses
 import fcntl
 import math
-import os
 import pathlib
 import signal
 import subprocess
@@ -19,6 +18,16 @@ PASSED, FAILED, SKIPPED, NOT_RUN = OUTCOMES = "passed", "failed", "skipped", "no
 EXIT_SKIPPED = 77
 SLOTS = 4  # Most tests wait for daemons, so it takes four to keep two cores busy. CI runs as many.
 POLL_SECONDS = 0.05
+CLEANUP_SECONDS = 30  # between SIGTERM and SIGKILL, in which a check unmounts its disks and stops its machines
+# Stops the process group $1 when the standard input closes, as it also does when the queue is killed.
+# It ignores zombies, which the first process of a container may never collect.
+GUARD = r"""
+read -r _
+kill -TERM "-$1" || exit
+deadline=$(($(date +%s) + $2))
+while grep -qsE "\) [^Z] [0-9]+ $1 " /proc/[0-9]*/stat && [ "$(date +%s)" -lt $deadline ]; do sleep 0.05; done
+kill -KILL "-$1"
+"""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -71,7 +80,7 @@ def deferred_signals() -> Iterator[list[int]]:
 
 
 class Job:
-    """A running check. Its processes have their own group, so that `stop_all` reaches all of them."""
+    """A running check. Its processes have their own group, so that its guard can stop all of them."""
 
     def __init__(self, check: Check, log: pathlib.Path) -> None:
         self.check, self.began = check, time.monotonic()
@@ -83,6 +92,9 @@ class Job:
             # With env, a missing program is a failed check.
             self.process = subprocess.Popen(["env", *command], cwd=ROOT, stdin=subprocess.DEVNULL, stdout=file,
                                             stderr=file, process_group=0)
+        self.guard = subprocess.Popen(["sh", "-c", GUARD, "guard", str(self.process.pid), str(CLEANUP_SECONDS)],
+                                      stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                                      process_group=0)
 
     def outcome(self) -> str:
         if self.process.returncode != 0:
@@ -95,10 +107,11 @@ class Job:
 
 def stop_all(jobs: list[Job]) -> None:
     for job in jobs:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(job.process.pid, signal.SIGTERM)
+        assert job.guard.stdin
+        job.guard.stdin.close()
     for job in jobs:
         job.process.wait()
+        job.guard.wait()
 
 
 def with_needs(checks: Iterable[Check]) -> Iterator[Check]:
@@ -145,6 +158,7 @@ class Queue:
                     jobs.append(Job(check, self.begin(check)))
                 elif job := next((job for job in jobs if job.process.poll() is not None), None):
                     jobs.remove(job)
+                    stop_all([job])  # a process that it has left would disturb the next checks
                     if (outcome := job.outcome()) == PASSED:
                         self.passed.add(job.check.name)
                     self.end(job.check, outcome, time.monotonic() - job.began)

@@ -82,7 +82,9 @@ class Hunt:
         self.failed: set[str] = set()  # steps that this hunt does not try again
 
     def results(self) -> Iterator[Result]:
-        return (Result(**json.loads(line)) for line in self.ledger.read_text().splitlines())
+        for line in self.ledger.read_text().splitlines():
+            with contextlib.suppress(ValueError):  # a full disk or a crash has truncated it
+                yield Result(**json.loads(line))
 
     def passes(self, source: str | None) -> collections.Counter[str]:
         """Counts the passes of each step with that source, or with any."""
@@ -111,7 +113,7 @@ class Hunt:
             sys.exit(f"hunt: the source changed during {check.name}, so its result does not count")
         self.seconds[check.group] += result.seconds
         with self.ledger.open("a") as ledger:
-            print(json.dumps(dataclasses.asdict(result)), file=ledger)
+            ledger.write(f"\n{json.dumps(dataclasses.asdict(result))}")  # the last line may be truncated
         if result.outcome != PASSED:
             # A failed build stops all steps that need it.
             self.failed |= {step.check.name for step in self.steps if check in step.check.needs

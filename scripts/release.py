@@ -74,8 +74,16 @@ def main(arguments: list[str], known: list[Check], results: Results) -> int:
     chosen = [check for check in known if any(fnmatch.fnmatchcase(check.name, p) for p in options.patterns or ["*"])]
     commit = frozen_commit(results.root) or sys.exit("release: some files differ from the commit; see 'git status'")
     if options.due:
-        with locked(results.folder / "lock"):  # a second queue would disturb the checks that run alone
-            run(due_of(chosen, known, results, options.due), results, commit, options.minutes)
+        lock = results.folder / "lock"  # a second queue would disturb the checks that run alone
+        try:
+            with locked(lock, waits=False) as is_free:
+                if not is_free:
+                    print(f"waiting for another run, which has locked {lock}", flush=True)
+            with locked(lock):
+                run(due_of(chosen, known, results, options.due), results, commit, options.minutes)
+        except OSError as error:
+            sys.exit(f"release: cannot continue: {error}. Check that {results.folder} is writable and has free disk "
+                     "space, or set CBTEST_CACHE to another folder")
     print(f"\ncommit {commit}")
     return 0 if report(chosen, results, not options.due) else 1
 

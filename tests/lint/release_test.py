@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 from cbtest.testing import until
 
@@ -84,6 +85,15 @@ class Hunt(Scripted):
         self.is_committed = True
         self.assertEqual(self.hunt("1"), (1, ["long/never", "long/old", "long/new"]))
 
+    def test_a_truncated_line_loses_only_its_result(self):
+        self.add("mutants/a")
+        self.add("mutants/b")
+        self.hunt("1")
+        ledger = self.dir / "hunt/results.jsonl"
+        ledger.write_text(ledger.read_text()[:-9])
+        self.assertEqual(self.hunt("1"), (0, ["mutants/b"]))
+        self.assertEqual(self.hunt("1"), (0, []))
+
     def test_a_failed_build_is_one_finding(self):
         build = self.stand_in("preset/fuzz", "false")
         self.add("fuzz/a", needs=(build,))
@@ -97,6 +107,15 @@ class Table(unittest.TestCase):
         rows = *check_table.ALSO_READS.values(), check_table.IMAGE, check_table.FROM_SOURCE, check_table.QUICK_TESTS
         paths = {path.removeprefix(":!") for row in (*rows, check_table.FUZZERS) for path in row}
         self.assertEqual([path for path in paths if not any(checks.ROOT.glob(path))], [])
+
+    def test_files_that_no_script_names_are_inputs(self):
+        ledger = check_table.Test("sim_tool_ledger", "tests/sim", [], {"LABELS": ["unit"]})
+        with unittest.mock.patch.object(check_table, "tests_of", return_value=[ledger]):
+            [check] = check_table.with_thread_sanitizer()
+        self.assertLessEqual({"tests/tsan.supp", "tests/lint/lintlib.py"}, set(check.inputs))
+        upgrade = check_table.Test("upgrade_old_scripts_1", "tests/system/upgrade", [], {})
+        self.assertIn("tests/system/docs/CMakeLists.txt", upgrade.inputs())  # it builds parse_command
+        self.assertIn("tests/system/jobs/CMakeLists.txt", check_table.QUICK_TESTS)  # it has a quick test's arguments
 
 
 class Release(Scripted):
@@ -170,6 +189,41 @@ class Release(Scripted):
         self.release()
         self.known = [self.stand_in("a/a", "false")]
         self.assertEqual(self.release(), (1, ["a/a"]))
+
+    def test_another_command_of_a_need_repeats_the_check(self):
+        for script in "true", "true -DCB_LTO=OFF":
+            self.known = [self.stand_in("a/a", needs=(self.stand_in("preset/a", script),))]
+            self.assertEqual(self.release(), (0, ["a/a", "preset/a"]))
+
+    def test_a_result_counts_only_for_the_same_settings(self):
+        self.add("a/a")
+        (self.clone / ".git/info").mkdir(exist_ok=True)
+        (self.clone / ".git/info/exclude").write_text("build\n")
+        cache = self.clone / "build/release/CMakeCache.txt"
+        cache.parent.mkdir(parents=True)
+        for text, ran in (("CB_LTO:BOOL=OFF\n", ["a/a"]), ("CB_LTO:BOOL=ON\n", ["a/a"]),
+                          ("CB_LTO:BOOL=ON\nCMAKE_C_FLAGS:STRING=-w\n", ["a/a"]),
+                          ("CB_DEPS_PREFIX:PATH=/another/clone\nCB_LTO:BOOL=ON\n", [])):
+            cache.write_text(text)
+            self.assertEqual(self.release(), (0, ran))
+        with unittest.mock.patch.dict(os.environ, CBTEST_AIMS="only this one"):
+            self.assertEqual(self.release(), (0, ["a/a"]))
+
+    def test_a_new_file_differs_from_the_commit_even_if_git_hides_it(self):
+        self.git("config", "status.showUntrackedFiles", "no")
+        (self.clone / "src/b.c").touch()
+        self.assertRaises(SystemExit, self.release)
+
+    def test_a_truncated_result_is_no_result(self):
+        check = self.add("a/a")
+        self.release()
+        os.truncate(self.results().file(check, "json"), 5)
+        self.assertEqual(self.release(), (0, ["a/a"]))
+
+    def test_an_unusable_cache_is_an_error(self):
+        self.add("a/a")
+        (self.dir / "cache").touch()
+        self.assertRaises(SystemExit, self.release)
 
     def test_a_failure_is_kept_until_a_retry_or_a_change(self):
         fails = self.add("a/fails", "test -e fixed", inputs=("src",))
@@ -262,6 +316,40 @@ class Release(Scripted):
         until("the slow check has started before the limit", 20,
               lambda: self.release("--minutes=0.01")[0] == 1 and (self.dir / "pid").exists())
         self.check_only_slow_is_left()
+
+    def has_exited(self):
+        try:
+            return ") Z " in pathlib.Path(f"/proc/{int((self.dir / 'pid').read_text())}/stat").read_text()
+        except (FileNotFoundError, ProcessLookupError):
+            return True
+
+    def interrupt(self, number, script):
+        """Sends the signal to the queue when the script has called `ready`, and waits for that shell's exit."""
+        (self.dir / "check.sh").write_text(f"ready() {{ echo $$ >pid.new; mv pid.new pid; }}; {script}")
+        self.add("a/a", "sh check.sh; true")
+        first = multiprocessing.get_context("fork").Process(target=self.release)
+        first.start()
+        until("the check runs", 20, (self.dir / "pid").exists)
+        os.kill(first.pid, number)
+        until("the check has exited", 20, self.has_exited)
+        first.join()
+
+    def test_a_killed_queue_leaves_no_check_running(self):
+        self.interrupt(signal.SIGKILL, "ready; exec sleep 60")
+
+    def test_a_process_that_ignores_the_signal_is_killed(self):
+        with unittest.mock.patch.object(checks, "CLEANUP_SECONDS", 0, create=True):
+            self.interrupt(signal.SIGTERM, "trap '' TERM; ready; exec sleep 60")
+
+    def test_a_stopped_check_has_time_to_clean_up(self):
+        # The short sleep stands for the cleanup, which lasts longer than the check's first process.
+        self.interrupt(signal.SIGTERM, "trap 'sleep 0.3; touch clean; exit' TERM; ready; while :; do sleep 0.05; done")
+        self.assertTrue((self.dir / "clean").exists())
+
+    def test_a_finished_check_leaves_no_process(self):
+        self.add("a/a", "sleep 60 & echo $! >pid")
+        self.assertEqual(self.release(), (0, ["a/a"]))
+        self.assertTrue(self.has_exited())
 
 
 if __name__ == "__main__":
