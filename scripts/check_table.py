@@ -21,7 +21,7 @@ PRODUCT = ("src", "proto", "cmake", "deploy", "scripts", "CMakeLists.txt", "CMak
 MANUAL = ("docs", "README.md")
 SUPPORT = ("tests/CMakeLists.txt", "tests/run", "tests/support", "tests/history")
 DAEMON_SUPPORT = ("tests/system/CMakeLists.txt", "tests/system/resources/slow_disk.c", "tests/system/laravel/app.php",
-                  "docs/read_backup.py")
+                  "tests/system/resources/CMakeLists.txt", "docs/read_backup.py")
 NODE_CLIENTS = "tests/system/protocol/clients/node"
 LINKS = ("tests/lint/links.py", "tests/lint/lintlib.py")
 MACHINES = ("tests/package/lib.sh", "tests/package/machine.sh")
