@@ -4,7 +4,7 @@
 import contextlib
 import subprocess
 
-from cbtest import releases, testing
+from cbtest import releases, slow_disks, testing
 from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.testing import check, equal, until
 
@@ -108,15 +108,16 @@ def without_leases_members_take_turns(options):
 
 
 def add_gives_up_without_progress(options):
-    """The new node never learns that it was added, because the only member that it knows is down."""
+    """The new node receives no entry, because its Raft log hangs."""
     with Cluster(options, "add", proxies=0) as c:
         known, tool = c.followers()[0], c.tool.using(c.via_nodes)
         c.add_node("n4")
+        slow_disks.make_slowable(c, "n4")
         c.start_node("n4", "--join", c.grpc[known], "--listen", c.grpc["n4"])
         c.wait_for_line("n4", "join.found")
-        c.stop(known)
+        slow_disks.slow(c, "n4", log=slow_disks.HUNG)
         tool.refuses("has made no progress", "add", c.members("n4"), "--timeout", "2s", code=4)
-        c.start(known)
+        slow_disks.slow(c, "n4")
         tool("add", c.members("n4"))
 
 

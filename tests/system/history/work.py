@@ -192,7 +192,7 @@ def failures_in_a_row_slow_it_down(options):
 def each_failing_job_causes_one_wait(options):
     with cluster(options, "waits") as (c, client):
         # With a wait after each try, or with the default limit, a round would take more than two minutes.
-        for n_jobs, flags in (6, ["--tries", 20, "--failure-wait", "1h"]), (80, ["--tries", 1, "--failure-wait", 0]):
+        for n_jobs, flags in (8, ["--tries", 3, "--failure-wait", "1h"]), (80, ["--tries", 1, "--failure-wait", 0]):
             before = count(client, "buried")
             for _ in range(n_jobs):
                 client.put(b"x")
