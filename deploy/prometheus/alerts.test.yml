@@ -331,3 +331,51 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 80m
         exp_samples: []
+
+  - name: hung workers under concurrency fire an alert, although the tube is throttled
+    interval: 30s
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
+      - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
+      - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="pay",reason="concurrency"}', values: '1x60' }
+      - { series: 'coolbeans_tube_trouble{job="c",instance="n1",tube="pay",symptom="stalled"}', values: '_x3 1x40 stale' }
+      - { series: 'coolbeans_tube_stuck{job="c",instance="n1",tube="pay"}', values: '_x33 1x10 stale' }
+      - { series: 'coolbeans_tube_stuck{job="c",instance="n2",tube="stale"}', values: '1x60' }
+      - { series: 'coolbeans_other_tubes_stuck{job="c",instance="n1"}', values: '0x56 3x3' }
+    alert_rule_test:
+      - { eval_time: 16m, alertname: CoolbeansTubeStuck }
+      - eval_time: 17m
+        alertname: CoolbeansTubeStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, job: c, tube: pay }
+            exp_annotations:
+              summary: "Work has stopped in pay"
+              description: &stuck "The tube is full or looping, or has been stalled, behind or failing for 15 minutes. 'coolbeans doctor --tubes' shows the cause."
+              runbook: operations/troubleshooting.md#jobs-wait
+      - { eval_time: 20m, alertname: CoolbeansJobsExpiring }
+      - { eval_time: 26m, alertname: CoolbeansTubeStuck }
+      - eval_time: 29m
+        alertname: CoolbeansTubeStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, job: c }
+            exp_annotations:
+              summary: "Work has stopped in one of the smaller tubes"
+              description: *stuck
+              runbook: operations/troubleshooting.md#jobs-wait
+
+  - name: only lasting expiry fires an alert
+    interval: 30s
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
+      - { series: 'coolbeans_tube_trouble{job="c",instance="n1",tube="push",symptom="expiring"}', values: '1x10 stale _x3 1x40' }
+      - { series: 'coolbeans_tube_trouble{job="c",instance="n1",tube="peak",symptom="expiring"}', values: '1x10 stale' }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: CoolbeansJobsExpiring }
+      - eval_time: 16m
+        alertname: CoolbeansJobsExpiring
+        exp_alerts:
+          - exp_labels: { severity: info, job: c, tube: push }
+            exp_annotations:
+              summary: "Jobs of push keep expiring before they run"
+              description: "Unless the tube sheds jobs on purpose, add workers or raise its 'expire'."
+              runbook: operations/troubleshooting.md#jobs-wait

@@ -8,7 +8,7 @@ groups:
       - record: job:coolbeans:known
         expr: group by (job) (coolbeans_serving or last_over_time(job:coolbeans:known[1d])) and on (job) up
       # The leader's view, without its instance label: a follower may be stale. Alerts read these series with
-      # last_over_time, so that an election does not resolve them. The tubes beyond the 100 largest have no tube label.
+      # last_over_time, so that an election does not resolve them. Tubes without series of their own have no tube label.
       - record: member:coolbeans:healthy
         expr: min by (job, member) (coolbeans_member_counts)
       - record: tube:coolbeans:buried_jobs
@@ -26,6 +26,14 @@ groups:
       - record: tube:coolbeans:group_blocked_seconds
         expr: >-
           max by (job, tube) ((coolbeans_tube_group_blocked_seconds or coolbeans_other_tubes_group_blocked_seconds)
+          and on (job, instance) coolbeans_serving == 1)
+      - record: tube:coolbeans:stuck
+        expr: >-
+          max by (job, tube) ((coolbeans_tube_stuck or coolbeans_other_tubes_stuck)
+          and on (job, instance) coolbeans_serving == 1)
+      - record: tube:coolbeans:expiring
+        expr: >-
+          max by (job, tube) (coolbeans_tube_trouble{symptom="expiring"}
           and on (job, instance) coolbeans_serving == 1)
       # A policy limits these tubes on purpose. A busy tube is below its limit in some scrapes, so alerts look back.
       - record: tube:coolbeans:throttled
@@ -127,6 +135,22 @@ groups:
         annotations:
           summary: "A ready job in {{ or $labels.tube `one of the smaller tubes` }} is {{ $value | humanizeDuration }} old"
           description: "Its tube is paused or has too few workers, or more urgent jobs keep overtaking it, or its group is blocked: check 'coolbeans tubes'."
+          runbook: operations/troubleshooting.md#jobs-wait
+      - alert: CoolbeansTubeStuck
+        # The nodes decide this as 'coolbeans doctor --tubes' does, and have already waited where that is needed.
+        expr: last_over_time(tube:coolbeans:stuck[2m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Work has stopped in {{ or $labels.tube `one of the smaller tubes` }}"
+          description: "The tube is full or looping, or has been stalled, behind or failing for 15 minutes. 'coolbeans doctor --tubes' shows the cause."
+          runbook: operations/troubleshooting.md#jobs-wait
+      - alert: CoolbeansJobsExpiring
+        expr: last_over_time(tube:coolbeans:expiring[5m]) > 0
+        for: 15m
+        labels: { severity: info }
+        annotations:
+          summary: "Jobs of {{ $labels.tube }} keep expiring before they run"
+          description: "Unless the tube sheds jobs on purpose, add workers or raise its 'expire'."
           runbook: operations/troubleshooting.md#jobs-wait
       - alert: CoolbeansGroupBlocked
         expr: last_over_time(tube:coolbeans:group_blocked_seconds[2m]) > 900

@@ -67,6 +67,7 @@ cb_lint_pure(nd_link_frame cb_base)
 cb_lint_pure(nd_proposer nd_budget nd_entry nd_jsm cb_wire cb_base)
 cb_lint_pure(nd_health cb_wire cb_base)
 cb_lint_pure(nd_budget cb_base)
+cb_lint_pure(cb_diagnosis cb_base)
 cb_lint_pure(px_protocol cb_base)
 cb_lint_pure(px_engine px_protocol cb_wire cb_base)
 

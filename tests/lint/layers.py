@@ -21,7 +21,7 @@ NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/r
 PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics",
          "proxy/options", "proxy/loop", "proxy/certs", "proxy/process", "proxy/identity", "proxy/listen", "proxy/leave",
          "proxy/cluster"]
-TOOL = BASE + ["common/sys", "common/wire", "common/beanstalk", "ctl/cli", "ctl/client"]
+TOOL = BASE + ["common/sys", "common/wire", "common/beanstalk", "common/diagnosis", "ctl/cli", "ctl/client"]
 MAY_SEE = {
     "common/base": [],
     "common/version": [],
@@ -31,6 +31,7 @@ MAY_SEE = {
     "common/rpc": BASE + ["common/sys", "common/tls", "common/wire"],
     "common/http": BASE + ["common/sys"],
     "common/metrics": BASE,
+    "common/diagnosis": BASE + ["common/wire"],
     "common/calendar": BASE + ["common/sys"],
     "common/beanstalk": BASE + ["common/sys"],
     # The pure machines: what they need comes as arguments, what they want leaves as values.
@@ -54,9 +55,10 @@ MAY_SEE = {
     "node/options": BASE + ["common/sys", "common/tls", "node/roster"],
     "node/loop": BASE + ["common/sys"],
     "node/datadir": BASE + ["common/sys", "node/store"],
-    "node/metrics": BASE + ["common/metrics", "common/wire", "node/jsm"],
+    "node/tubes": BASE + ["common/wire", "node/jsm"],
+    "node/metrics": BASE + ["common/diagnosis", "common/metrics", "common/wire", "node/jsm", "node/tubes"],
     "node/upkeep": COMMON + ["node/store", "node/log", "node/datadir", "node/loop"],
-    "node/jobs": COMMON + ["node/proposer", "node/jsm"],
+    "node/jobs": COMMON + ["node/proposer", "node/jsm", "node/tubes"],
     "node/history": COMMON + ["node/jsm", "node/core"],
     "node/service": COMMON + ["node/proposer", "node/jsm", "node/peers"],
     # A member without sockets and libuv: a daemon and a simulation run the same one.
@@ -138,7 +140,8 @@ THIRD_PARTY = [
 ]
 
 # All that a pure folder may include of the system: no clock, no file, no thread, no errno.
-PURE = ["node/jsm", "node/entry", "node/proposer", "node/budget", "node/timeline", "proxy/protocol", "proxy/engine"]
+PURE = ["node/jsm", "node/entry", "node/proposer", "node/budget", "node/timeline", "proxy/protocol", "proxy/engine",
+        "common/diagnosis", "node/tubes"]
 PURE_SYSTEM = {"stddef.h", "stdint.h", "stdbool.h", "string.h", "inttypes.h", "limits.h"}
 
 # Modules with layers in folders, lowest first. A layer sees only the header that has a lower layer's name. It names

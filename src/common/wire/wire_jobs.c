@@ -100,6 +100,7 @@ static const struct wire_field suspect_fields[] = {
     [5] = WIRE_FIELD(wire_tube_suspect, cause),
     [6] = WIRE_SPAN(wire_tube_suspect, holder, CB_ADDRESS_MAX),
     [7] = WIRE_FIELD(wire_tube_suspect, blocked_ms),
+    [8] = WIRE_FIELD(wire_tube_suspect, is_gated),
 };
 static const struct wire_table suspect = WIRE_TABLE(tube_suspect, suspect_fields, NULL);
 
@@ -118,6 +119,26 @@ static const struct wire_field flow_fields[] = {
 };
 static const struct wire_table flow = WIRE_TABLE(tube_flow, flow_fields, NULL);
 
+static const struct wire_field progress_fields[] = {
+    [1] = WIRE_FIELD(wire_tube_progress, run_limit_ms),
+    [2] = WIRE_FIELD(wire_tube_progress, stopped_ms),
+    [3] = WIRE_FIELD(wire_tube_progress, backlog_ms),
+    [4] = WIRE_FIELD(wire_tube_progress, growing_ms),
+    [5] = WIRE_FIELD(wire_tube_progress, unfinished_ms),
+    [6] = WIRE_FIELD(wire_tube_progress, failing_ms),
+    [7] = WIRE_FIELD(wire_tube_progress, longest_run_ms),
+    [8] = WIRE_FIELD(wire_tube_progress, backlog),
+    [9] = WIRE_FIELD(wire_tube_progress, backlog_rise),
+    [10] = WIRE_FIELD(wire_tube_progress, backlog_fall),
+    [11] = WIRE_FIELD(wire_tube_progress, postponed),
+    [12] = WIRE_FIELD(wire_tube_progress, expired),
+    [13] = WIRE_FIELD(wire_tube_progress, failed_jobs),
+    [14] = WIRE_FIELD(wire_tube_progress, expired_jobs),
+    [15] = WIRE_FIELD(wire_tube_progress, last_cause),
+    [16] = WIRE_FIELD(wire_tube_progress, is_worker_elsewhere),
+};
+static const struct wire_table progress = WIRE_TABLE(tube_progress, progress_fields, NULL);
+
 static const struct wire_field tube_row_fields[] = {
     [1] = WIRE_SPAN(wire_tube_row, name, CB_TUBE_NAME_MAX),
     WIRE_TUBE_NUMBERS(TUBE_NUMBER)
@@ -126,6 +147,7 @@ static const struct wire_field tube_row_fields[] = {
     [17] = WIRE_OPTIONAL(wire_tube_row, groups, groups),
     [21] = WIRE_FIELD(wire_tube_row, open_ms),
     [22] = WIRE_OPTIONAL(wire_tube_row, flow, flow),
+    [23] = WIRE_OPTIONAL(wire_tube_row, progress, progress),
 };
 static const struct wire_table tube_row = WIRE_TABLE(tube_row, tube_row_fields, check_tube_row);
 

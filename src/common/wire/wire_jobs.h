@@ -71,6 +71,14 @@ struct wire_tube_suspect {
     uint64_t id, blocked_ms;
     uint32_t role, state, reserves, cause;
     struct cb_span holder;
+    bool is_gated;
+};
+
+struct wire_tube_progress {
+    uint64_t run_limit_ms, stopped_ms, backlog_ms, growing_ms, unfinished_ms, failing_ms;
+    uint32_t longest_run_ms, backlog, backlog_rise, backlog_fall;
+    uint32_t postponed, expired, failed_jobs, expired_jobs, last_cause;
+    bool is_worker_elsewhere;
 };
 
 struct wire_tube_flow {
@@ -89,6 +97,7 @@ struct wire_tube_row {
     WIRE_TUBE_NUMBERS(X)
     uint64_t open_ms;
     struct wire_tube_flow flow;
+    struct wire_tube_progress progress;
 };
 
 struct wire_job_row {

@@ -40,6 +40,9 @@ static const struct wire_field row_fields[] = {
     [6] = WIRE_LIST(wire_worker_row, tubes, n_tubes, .len_max = CB_TUBE_NAME_MAX),
     [7] = WIRE_LIST(wire_worker_row, jobs, n_jobs, .table = &job),
     [8] = WIRE_SPAN(wire_worker_row, host, CB_ADDRESS_MAX),
+    [9] = WIRE_FIELD(wire_worker_row, is_counted),
+    [10] = WIRE_FIELD(wire_worker_row, runs),
+    [11] = WIRE_FIELD(wire_worker_row, failures),
 };
 static const struct wire_table row = WIRE_TABLE(worker_row, row_fields, NULL);
 

@@ -25,7 +25,8 @@ struct wire_worker_job {
 
 struct wire_worker_row {
     struct cb_span address, proxy, host;
-    bool is_waiting;
+    bool is_waiting, is_counted;
+    uint64_t runs, failures;
     uint32_t watching, reserved;
     struct cb_span tubes[WIRE_WORKER_ITEMS_MAX];
     struct wire_worker_job jobs[WIRE_WORKER_ITEMS_MAX];

@@ -203,7 +203,7 @@ parse(struct cli *cli, const struct cb_options *spec, int argc, char **argv, int
 }
 
 /* A variable that was meant to confine a command must not be ignored. */
-static bool take_namespace(struct cli *cli)
+static bool take_target(struct cli *cli)
 {
     const struct cli_command *c = cli->command;
     const char *variable = getenv(CLI_NAMESPACE_VARIABLE);
@@ -215,6 +215,9 @@ static bool take_namespace(struct cli *cli)
                           "this command concerns the whole cluster; unset " CLI_NAMESPACE_VARIABLE);
         return false;
     }
+    ctl_text_add_cluster_flag("nodes", cli->nodes);
+    ctl_text_add_cluster_flag("proxy", cli->proxy);
+    ctl_text_add_cluster_flag("dir", cli->dir);
     if (cli->ns != NULL) {
         ctl_text_set_namespace(cli->ns);
     }
@@ -243,7 +246,7 @@ static enum cli_exit parse_and_run(
         cli_print_help(tool, c);
         return CLI_DONE;
     }
-    if (parsed != CB_OPTIONS_OK || !take_namespace(cli)) {
+    if (parsed != CB_OPTIONS_OK || !take_target(cli)) {
         return CLI_USAGE;
     }
     if (argc - first < c->least || argc - first > c->most) {

@@ -1,5 +1,6 @@
 #include "ctl/cli/ctl_text.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -298,9 +299,49 @@ bool ctl_text_check_namespace(const char *text, struct cb_buf *error)
 
 static char namespace_flag[CB_NAMESPACE_NAME_MAX + sizeof(" --namespace ''")];
 
+static struct cb_buf target_flags; /* ends with a NUL unless it is empty */
+
+static void add_target_flag(struct cb_span flag)
+{
+    struct cb_buf all = CB_BUF_NULL;
+    cb_buf_printf(&all, "%s%.*s", ctl_text_target_flags(), CTL_TEXT(flag));
+    cb_buf_append(&all, "", 1);
+    cb_buf_fini(&target_flags);
+    target_flags = all;
+}
+
+void ctl_text_add_cluster_flag(const char *name, const char *value)
+{
+    if (value == NULL) {
+        return;
+    }
+    bool is_plain = value[0] != '\0';
+    for (const char *c = value; *c != '\0'; c++) {
+        is_plain &= isalnum((unsigned char)*c) || strchr("_-.,:/=", *c) != NULL;
+    }
+    const char *quote = is_plain ? "" : "'";
+    struct cb_buf flag = CB_BUF_NULL;
+    cb_buf_printf(&flag, " --%s %s", name, quote);
+    for (const char *c = value; *c != '\0'; c++) {
+        if (*c == '\'') {
+            cb_buf_append_str(&flag, "'\\'");
+        }
+        cb_buf_append(&flag, c, 1);
+    }
+    cb_buf_append_str(&flag, quote);
+    add_target_flag(cb_buf_span(&flag));
+    cb_buf_fini(&flag);
+}
+
+const char *ctl_text_target_flags(void)
+{
+    return cb_buf_len(&target_flags) > 0 ? (const char *)cb_buf_span(&target_flags).ptr : "";
+}
+
 void ctl_text_set_namespace(const char *ns)
 {
     (void)snprintf(namespace_flag, sizeof(namespace_flag), " --namespace '%s'", ns);
+    add_target_flag(cb_span_str(namespace_flag));
 }
 
 const char *ctl_text_namespace_flag(void)

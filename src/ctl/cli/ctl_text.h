@@ -51,6 +51,10 @@ static inline const char *ctl_text_plural(uint64_t n)
  * begins with a space, or is empty. */
 void ctl_text_set_namespace(const char *ns);
 const char *ctl_text_namespace_flag(void);
+/* Records an option that selects the cluster, if `value` is not NULL. */
+void ctl_text_add_cluster_flag(const char *name, const char *value);
+/* Returns all options that a suggested command needs to act on this one's cluster and namespace. */
+const char *ctl_text_target_flags(void);
 
 #define CTL_TYPED_MAX 64 /* bytes of an unknown name that are compared and shown */
 #define CTL_TYPOS_MAX 2  /* the largest distance of a name that is suggested */

@@ -103,7 +103,7 @@ static void suggest_an_end(const struct cb_policies *refused, struct cb_buf *err
     if (tube.len > 0) {
         cb_buf_printf(error, "; to end the chain, first run: coolbeans policy set %s%.*s%s %s%s",
                       quote, CTL_TEXT(tube), quote, ctl_policies_chain_end(refused),
-                      ctl_text_namespace_flag());
+                      ctl_text_target_flags());
     }
 }
 

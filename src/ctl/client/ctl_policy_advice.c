@@ -177,7 +177,7 @@ static void check_dead_letters(struct advice *a)
                       " inherits expire from '%.*s', which deletes the dead letters%s; to keep "
                       "them, run: coolbeans policy set '%.*s' expire=none%s\n",
                       CTL_TEXT(owner->pattern), is_shared ? " until all members are upgraded" : "",
-                      CTL_TEXT(target->text), ctl_text_namespace_flag());
+                      CTL_TEXT(target->text), ctl_text_target_flags());
     }
 }
 

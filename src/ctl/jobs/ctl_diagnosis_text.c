@@ -1,7 +1,9 @@
 /* The sentences of a diagnosis. They state what was measured, and do not guess its reason. */
 #include <inttypes.h>
 
+#include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_groups.h"
@@ -13,28 +15,81 @@ static const struct wording {
     bool names_job;                  /* then the command shows that job, if it is known */
 } wordings[] = {
     /* clang-format off */
-    [CTL_TUBE_OK] = {NULL, "", "Raise the cap, or remove jobs", "policy show", "", false},
-    [CTL_TUBE_FAILED] = {"failed", "failed",
+    [TUBE_OK] = {NULL, "", "Raise the cap, or remove jobs", "policy show", "", false},
+    [TUBE_FAILED] = {"failed", "failed",
         "Fix the cause, then redrive or delete the jobs", "jobs", " --failed", false},
-    [CTL_TUBE_RETRYING] = {"retrying", "retrying", "Read the errors", "jobs", " --retrying", false},
-    [CTL_TUBE_PAUSED] = {"paused", "paused", "Wait, or resume the tube", "pause", " 0", false},
-    [CTL_TUBE_LOOPING] = {"looping", "looping",
-        "Bury or delete that job, and set max-attempts", "jobs", "", true},
-    [CTL_TUBE_NO_WORKERS] = {"no_workers", "no workers",
+    [TUBE_RETRYING] = {"retrying", "retrying", "Read the errors", "jobs", " --retrying", false},
+    [TUBE_PAUSED] = {"paused", "paused", "Wait, or resume the tube", "pause", " 0", false},
+    [TUBE_LOOPING] = {"looping", "looping",
+        "Read its error first. If only this job fails, bury it; otherwise set backoff",
+        "jobs", "", true},
+    [TUBE_POSTPONED] = {"postponed", "postponed",
+        "Check what the workers wait for, such as a lock", "jobs", " --state delayed", false},
+    [TUBE_NO_WORKERS] = {"no_workers", "no workers",
         "Start its workers, or correct a misspelled tube name", "workers", "", false},
-    [CTL_TUBE_HELD] = {"held", "held", "If the worker hangs, restart it", "workers", "", true},
-    [CTL_TUBE_BLOCKED] = {"blocked", "blocked",
+    [TUBE_HELD] = {"held", "held", "If the worker hangs, restart it", "workers", "", true},
+    [TUBE_BLOCKED] = {"blocked", "blocked",
         "The group continues when that job succeeds or is deleted", "policy show", "", true},
-    [CTL_TUBE_GROUPS_CLOSED] = {"groups_closed", "groups closed",
+    [TUBE_GROUPS_CLOSED] = {"groups_closed", "groups closed",
         "List the groups, with the time left", "policy show", "", false},
-    [CTL_TUBE_LIMITED] = {"limited", "limited",
+    [TUBE_LIMITED] = {"limited", "limited",
         "More workers do not help; check the policy", "policy show", "", false},
-    [CTL_TUBE_BEHIND] = {"behind", "behind",
+    [TUBE_BEHIND] = {"behind", "behind",
         "Add workers, or check what is being put", "jobs", " --sort newest", false},
     /* clang-format on */
 };
 
+/* For a symptom that the state does not explain. */
+static const struct wording restart_watchers = {
+    .advice = "Restart the workers that take no jobs", .command = "workers", .arguments = ""};
+static const struct wording find_failures = {
+    .advice = "Check whether one worker fails, or all", .command = "workers", .arguments = ""};
+static const struct wording raise_ttr = {
+    .advice = "Raise the TTR of the jobs, or let the workers touch them",
+    .command = "workers",
+    .arguments = ""};
+static const struct wording stop_expiry = {
+    .advice = "Unless that is intended, add workers or raise expire",
+    .command = "policy show",
+    .arguments = ""};
+
 /* ---- facts; each sentence begins with a space ---- */
+
+static void describe_stall(struct cb_buf *out, const struct wire_tube_row *t)
+{
+    const struct wire_tube_progress *p = &t->progress;
+    cb_buf_printf(out, " Jobs wait, and no run has begun or ended for %s",
+                  ctl_text_time(p->stopped_ms).text);
+    if (p->longest_run_ms >= 1000) {
+        cb_buf_printf(out, "; earlier runs took up to %s", ctl_text_time(p->longest_run_ms).text);
+    }
+    cb_buf_append_str(out, ".");
+}
+
+static void describe_failing(struct cb_buf *out, const struct wire_tube_row *t)
+{
+    const char *cause = ctl_failure_explain(t->progress.last_cause);
+    if (t->flow.failures >= t->progress.failed_jobs) {
+        cb_buf_printf(out, " %" PRIu32 " of the last minute's %" PRIu64 " runs failed",
+                      t->flow.failures, cb_max(t->flow.runs, t->flow.failures));
+    } else {
+        cb_buf_printf(out, " The last %" PRIu32 " jobs have failed, and none has finished",
+                      t->progress.failed_jobs);
+    }
+    cb_buf_printf(out, "%s%s.", cause != NULL ? "; last time, " : "", cause != NULL ? cause : "");
+}
+
+static void describe_expiring(struct cb_buf *out, const struct wire_tube_row *t)
+{
+    if (t->progress.expired >= 2) {
+        cb_buf_printf(out,
+                      " In the last minute, %" PRIu32 " jobs expired and %" PRIu64 " finished.",
+                      t->progress.expired, diagnosis_finished(t));
+    } else {
+        cb_buf_printf(out, " %" PRIu32 " of the latest jobs have expired.",
+                      t->progress.expired_jobs);
+    }
+}
 
 static void describe_limit(struct cb_buf *out, uint32_t throttle)
 {
@@ -64,9 +119,11 @@ static void describe_blocker(struct cb_buf *out, const struct wire_tube_row *t)
 
 static void describe_backlog(struct cb_buf *out, const struct wire_tube_row *t)
 {
-    int64_t growth = ctl_diagnosis_growth(t);
+    int64_t growth = diagnosis_growth(t);
     cb_buf_printf(out, " The oldest job has waited for %s%s.",
-                  ctl_text_time(t->oldest_ready_ms).text,
+                  ctl_text_time(diagnosis_backlog_age_ms(t) > 0 ? diagnosis_backlog_age_ms(t)
+                                                                : t->oldest_ready_ms)
+                      .text,
                   t->flow.is_overtaken ? ", while more urgent jobs overtake it"
                   : t->flow.runs + t->reserved == 0 && t->flow.is_worker_active
                       ? ", while its worker serves another tube"
@@ -75,48 +132,54 @@ static void describe_backlog(struct cb_buf *out, const struct wire_tube_row *t)
         cb_buf_printf(out, " The backlog grows by %" PRId64 " a minute.", growth);
     } else if (growth < 0 && !t->flow.is_overtaken) {
         cb_buf_printf(out, " The backlog drains in about %s.",
-                      ctl_text_time(ctl_diagnosis_drain_ms(t)).text);
+                      ctl_text_time(diagnosis_drain_ms(t)).text);
     }
-    if (t->flow.main_group.len > 0) {
+    if (t->flow.main_group.len > 0 && t->groups.closed == 0) {
         cb_buf_append_str(out, " Most ready jobs are in the group \"");
         ctl_text_escape(out, t->flow.main_group, SIZE_MAX);
         cb_buf_append_str(out, "\".");
     }
 }
 
-static void describe_wait(struct cb_buf *out, const struct wire_tube_row *t)
+static void describe_wait(struct cb_buf *out, const struct wire_tube_row *t, bool has_told_backlog)
 {
     const struct wire_tube_suspect *s = &t->flow.suspect;
     const char *failure = ctl_failure_explain(s->cause);
-    switch (ctl_diagnose(t).wait) {
-    case CTL_TUBE_PAUSED:
+    const struct diagnosis d = diagnose(t);
+    switch (d.wait) {
+    case TUBE_PAUSED:
         cb_buf_printf(out, " The tube is paused for another %s.",
                       ctl_text_time(t->pause_left_ms).text);
         break;
-    case CTL_TUBE_LOOPING:
+    case TUBE_LOOPING:
         cb_buf_printf(out, " Job %" PRIu64 " has been reserved %" PRIu32 " times; last time, %s.",
                       s->id, s->reserves, failure != NULL ? failure : "it failed");
         break;
-    case CTL_TUBE_NO_WORKERS:
+    case TUBE_NO_WORKERS:
         cb_buf_printf(out, " No worker has taken a job for %s. %s",
-                      ctl_text_time(ctl_diagnosis_idle_ms(t)).text,
+                      ctl_text_time(diagnosis_idle_ms(t)).text,
                       t->flow.quiet_ms != 0 ? "Workers served this tube before."
                                             : "No earlier run is known under this tube's name.");
         break;
-    case CTL_TUBE_HELD:
-        cb_buf_printf(out, " Workers hold %" PRIu64 " job%s, and no run has ended for %s.",
-                      t->reserved, ctl_text_plural(t->reserved),
-                      ctl_text_time(t->flow.quiet_ms).text);
+    case TUBE_HELD:
+        cb_buf_printf(out, " Workers hold %" PRIu64 " job%s", t->reserved,
+                      ctl_text_plural(t->reserved));
+        if (!diagnosis_has(&d, SYMPTOM_STALLED)) {
+            cb_buf_printf(out, ", and no run has ended for %s",
+                          ctl_text_time(t->flow.quiet_ms).text);
+        }
+        cb_buf_append_str(
+            out, t->throttle == CB_THROTTLE_CONCURRENCY ? "; concurrency allows no more." : ".");
         if (s->holder.len > 0) {
             cb_buf_printf(out, " Job %" PRIu64 " is held by ", s->id);
             ctl_text_escape(out, s->holder, SIZE_MAX);
             cb_buf_append_str(out, ".");
         }
         break;
-    case CTL_TUBE_BLOCKED:
+    case TUBE_BLOCKED:
         describe_blocker(out, t);
         break;
-    case CTL_TUBE_GROUPS_CLOSED:
+    case TUBE_GROUPS_CLOSED:
         cb_buf_printf(out, " Ready jobs wait in %" PRIu64 " closed group%s", t->groups.closed,
                       ctl_text_plural(t->groups.closed));
         if (t->groups.paused > 0) {
@@ -125,16 +188,21 @@ static void describe_wait(struct cb_buf *out, const struct wire_tube_row *t)
             cb_buf_append_str(out, ", because of group-rate or group-backoff.");
         }
         break;
-    case CTL_TUBE_LIMITED:
+    case TUBE_LIMITED:
         describe_limit(out, t->throttle != 0 ? t->throttle : t->flow.recent_throttle);
         describe_backlog(out, t);
         break;
-    case CTL_TUBE_BEHIND:
-        describe_backlog(out, t);
+    case TUBE_BEHIND:
+        if (diagnosis_has(&d, SYMPTOM_STALLED)) {
+            cb_buf_append_str(out, " Workers are connected, but take no job.");
+        } else if (!has_told_backlog) {
+            describe_backlog(out, t);
+        }
         break;
-    case CTL_TUBE_OK:
-    case CTL_TUBE_FAILED:
-    case CTL_TUBE_RETRYING:
+    case TUBE_POSTPONED:
+    case TUBE_OK:
+    case TUBE_FAILED:
+    case TUBE_RETRYING:
         if (t->ready > t->dead_letters && ctl_tube_is_unwatched(t)) {
             cb_buf_append_str(out, " No worker watches the tube.");
         }
@@ -159,15 +227,33 @@ static void take_sentences(struct cb_buf *out, struct cb_buf *text)
 void ctl_diagnosis_facts(struct cb_buf *out, const struct wire_tube_row *t)
 {
     struct cb_buf text = CB_BUF_NULL;
+    const struct diagnosis d = diagnose(t);
+    if (diagnosis_has(&d, SYMPTOM_STALLED) && d.wait != TUBE_NO_WORKERS) {
+        describe_stall(&text, t);
+    }
+    if (diagnosis_has(&d, SYMPTOM_FAILING)) {
+        describe_failing(&text, t);
+    }
+    if (diagnosis_has(&d, SYMPTOM_BEHIND)) {
+        describe_backlog(&text, t);
+    }
+    if (diagnosis_has(&d, SYMPTOM_EXPIRING)) {
+        describe_expiring(&text, t);
+    }
     if (t->flow.is_full) {
         cb_buf_append_str(
             &text, " Puts were refused at the max-jobs or max-bytes of the tube or its namespace.");
     }
-    describe_wait(&text, t);
+    describe_wait(&text, t, diagnosis_has(&d, SYMPTOM_BEHIND));
+    if (d.state == TUBE_POSTPONED) {
+        cb_buf_printf(
+            &text, " In the last minute, %" PRIu32 " runs postponed their job, and none finished.",
+            t->progress.postponed);
+    }
     describe_count(&text, t->dead_letters, "here after failing in another tube");
     describe_count(&text, t->failed_elsewhere, "in a dead-letter tube after failing here");
-    bool is_named = t->buried == 1 && ctl_diagnose(t).wait == CTL_TUBE_BLOCKED &&
-                    t->flow.suspect.state == CB_STATE_BURIED;
+    bool is_named =
+        t->buried == 1 && d.wait == TUBE_BLOCKED && t->flow.suspect.state == CB_STATE_BURIED;
     describe_count(&text, is_named ? 0 : t->buried, "buried");
     describe_count(&text, t->retrying, "delayed after a failed attempt");
     take_sentences(out, &text);
@@ -193,7 +279,7 @@ void ctl_diagnosis_of_job(struct cb_buf *out,
                group->blocker != job->id) {
         cb_buf_printf(&text, " Job %" PRIu64 " of its group must finish first.", group->blocker);
     } else {
-        describe_wait(&text, &own);
+        describe_wait(&text, &own, false);
     }
     cb_buf_append_str(&text, cb_buf_len(&text) == 0 ? " No worker has reached it yet." : "");
     take_sentences(out, &text);
@@ -201,18 +287,65 @@ void ctl_diagnosis_of_job(struct cb_buf *out,
 
 /* ---- the state and the next step ---- */
 
+const char *ctl_diagnosis_waits(const struct wire_tube_row *t)
+{
+    enum tube_state wait = diagnose(t).wait;
+    if (t->ready == 0 || wait == TUBE_PAUSED) {
+        return t->ready > 0 ? "paused" : NULL;
+    }
+    if (t->throttle != CB_THROTTLE_NONE) {
+        return ctl_policy_throttle_name(t->throttle);
+    }
+    return wait == TUBE_NO_WORKERS || ctl_tube_is_unwatched(t) ? "unwatched" : "busy";
+}
+
+/* Returns the symptom that a person could not tell from the state, or SYMPTOM_NONE. */
+static enum symptom unnamed_symptom(const struct diagnosis *d)
+{
+    static const enum symptom named_by[] = {
+        [TUBE_FAILED] = SYMPTOM_FAILED,      [TUBE_RETRYING] = SYMPTOM_RETRYING,
+        [TUBE_LOOPING] = SYMPTOM_LOOPING,    [TUBE_BLOCKED] = SYMPTOM_BLOCKED,
+        [TUBE_NO_WORKERS] = SYMPTOM_STALLED, [TUBE_BEHIND] = SYMPTOM_NONE,
+    };
+    bool is_named = diagnosis_has(d, named_by[d->state]) || d->symptom == SYMPTOM_FULL ||
+                    (d->state == TUBE_BEHIND && d->symptom == SYMPTOM_BEHIND);
+    return is_named ? SYMPTOM_NONE : d->symptom;
+}
+
 void ctl_diagnosis_label(struct cb_buf *out, const struct wire_tube_row *t)
 {
-    enum ctl_tube_state state = ctl_diagnose(t).state;
-    cb_buf_append_str(out, !t->flow.is_full ? "" : state != CTL_TUBE_OK ? "full, " : "full");
-    cb_buf_append_str(out, wordings[state].label);
+    const struct diagnosis d = diagnose(t);
+    bool is_implied =
+        d.state == TUBE_OK || (d.state == TUBE_BEHIND && d.symptom == SYMPTOM_STALLED);
+    const char *words[] = {t->flow.is_full ? "full" : NULL, symptom_names[unnamed_symptom(&d)],
+                           is_implied ? NULL : wordings[d.state].label};
+    const char *separator = "";
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (words[i] != NULL) {
+            cb_buf_printf(out, "%s%s", separator, words[i]);
+            separator = ", ";
+        }
+    }
 }
 
 /* Returns NULL if there is nothing to do. */
 static const struct wording *wording_of(const struct wire_tube_row *t)
 {
-    enum ctl_tube_state state = ctl_diagnose(t).state;
-    return state != CTL_TUBE_OK || t->flow.is_full ? &wordings[state] : NULL;
+    const struct diagnosis d = diagnose(t);
+    enum symptom symptom = unnamed_symptom(&d);
+    if (symptom == SYMPTOM_STALLED && d.state == TUBE_BEHIND) {
+        return &restart_watchers;
+    }
+    if (symptom == SYMPTOM_FAILING && t->progress.last_cause == CB_FAILURE_TTR) {
+        return &raise_ttr;
+    }
+    if (symptom == SYMPTOM_FAILING && d.state != TUBE_RETRYING && d.state != TUBE_FAILED) {
+        return &find_failures;
+    }
+    if (symptom == SYMPTOM_EXPIRING && d.state != TUBE_NO_WORKERS && d.state != TUBE_HELD) {
+        return &stop_expiry;
+    }
+    return d.state != TUBE_OK || t->flow.is_full ? &wordings[d.state] : NULL;
 }
 
 static void
@@ -228,19 +361,33 @@ append_command(struct cb_buf *out, const struct wire_tube_row *t, const struct w
         cb_buf_printf(out, "coolbeans %s %s%.*s%s%s", w->command, quote, CTL_TEXT(t->name), quote,
                       w->arguments);
     }
-    cb_buf_append_str(out, ctl_text_namespace_flag());
+    cb_buf_append_str(out, ctl_text_target_flags());
+}
+
+static void
+append_advice(struct cb_buf *out, const struct wire_tube_row *t, const char *current_command)
+{
+    const struct wording *w = wording_of(t);
+    if (t->flow.is_full && w != &wordings[TUBE_OK]) {
+        cb_buf_printf(out, "%s. ", wordings[TUBE_OK].advice);
+    }
+    if (w != NULL && strcmp(w->command, current_command) == 0 &&
+        !(w->names_job && t->flow.suspect.id != 0)) {
+        cb_buf_printf(out, "%s.", w->advice);
+    } else if (w != NULL) {
+        cb_buf_printf(out, w == &wordings[TUBE_PAUSED] ? "%s: " : "%s. See: ", w->advice);
+        append_command(out, t, w);
+    }
 }
 
 void ctl_diagnosis_advice(struct cb_buf *out, const struct wire_tube_row *t)
 {
-    const struct wording *w = wording_of(t);
-    if (t->flow.is_full && w != &wordings[CTL_TUBE_OK]) {
-        cb_buf_printf(out, "%s. ", wordings[CTL_TUBE_OK].advice);
-    }
-    if (w != NULL) {
-        cb_buf_printf(out, w == &wordings[CTL_TUBE_PAUSED] ? "%s: " : "%s. See: ", w->advice);
-        append_command(out, t, w);
-    }
+    append_advice(out, t, "");
+}
+
+void ctl_diagnosis_advice_in_policy(struct cb_buf *out, const struct wire_tube_row *t)
+{
+    append_advice(out, t, "policy show");
 }
 
 json_t *ctl_diagnosis_json(const struct wire_tube_row *t)
@@ -254,9 +401,10 @@ json_t *ctl_diagnosis_json(const struct wire_tube_row *t)
     struct cb_buf advice = CB_BUF_NULL;
     ctl_diagnosis_facts(&facts, t);
     ctl_diagnosis_advice(&advice, t);
-    json_int_t job = w->names_job ? (json_int_t)t->flow.suspect.id : 0;
-    return json_pack("{s:s?,s:b,s:s,s:o?,s:o,s:o}", "state", w->name, "full", t->flow.is_full,
-                     "concern", concerns[ctl_diagnose(t).concern], "job",
-                     job != 0 ? json_integer(job) : NULL, "facts", ctl_json_take_text(&facts),
-                     "advice", ctl_json_take_text(&advice));
+    const struct diagnosis d = diagnose(t);
+    json_int_t job = wordings[d.state].names_job ? (json_int_t)t->flow.suspect.id : 0;
+    return json_pack("{s:s?,s:s?,s:b,s:s,s:o?,s:o,s:o}", "state", wordings[d.state].name, "symptom",
+                     symptom_names[d.symptom], "full", t->flow.is_full, "concern",
+                     concerns[d.concern], "job", job != 0 ? json_integer(job) : NULL, "facts",
+                     ctl_json_take_text(&facts), "advice", ctl_json_take_text(&advice));
 }

@@ -260,6 +260,9 @@ static void add_worker(void *list, const struct wire_worker_row *w)
                                "state", ctl_json_worker_state(w), "tubes", tubes, "jobs", jobs);
     ctl_json_set_number(worker, "watching", w->watching);
     ctl_json_set_number(worker, "reserved", w->reserved);
+    ctl_json_set(worker, "runs", w->is_counted ? json_integer((json_int_t)w->runs) : json_null());
+    ctl_json_set(worker, "failures",
+                 w->is_counted ? json_integer((json_int_t)w->failures) : json_null());
     json_array_append_new(list, worker);
 }
 

@@ -324,11 +324,33 @@ bool ctl_schedule_has_zone_mismatch(const struct ctl_schedule *s, struct zone_fi
     return calendar_next(&c, from_s) != p->next_s;
 }
 
-static json_t *next_times(const struct ctl_schedule *s, struct zone_files *zones)
+uint32_t ctl_schedules_count_blocked(const struct ctl_schedules *all,
+                                     const struct ctl_schedule **first)
+{
+    uint32_t n = 0;
+    for (uint32_t i = all->n; i-- > 0;) {
+        const struct ctl_schedule *s = &all->rows[i];
+        if (!s->definition.is_paused && s->progress.last_due_s != 0 &&
+            (s->progress.last_event == CB_SCHEDULE_SKIPPED ||
+             s->progress.last_event == CB_SCHEDULE_REFUSED)) {
+            *first = s;
+            n++;
+        }
+    }
+    return n;
+}
+
+int64_t ctl_schedule_next_s(const struct ctl_schedule *s, struct zone_files *zones)
 {
     const struct calendar c = calendar_of(&s->definition, zones);
     int64_t now_s = (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S);
-    int64_t at_s = is_planned(s) ? s->progress.next_s : calendar_next(&c, now_s);
+    return is_planned(s) ? s->progress.next_s : calendar_next(&c, now_s);
+}
+
+static json_t *next_times(const struct ctl_schedule *s, struct zone_files *zones)
+{
+    const struct calendar c = calendar_of(&s->definition, zones);
+    int64_t at_s = ctl_schedule_next_s(s, zones);
     int n = s->definition.is_paused                    ? 0
             : ctl_schedule_has_zone_mismatch(s, zones) ? 1
                                                        : CTL_SCHEDULE_NEXT;

@@ -68,6 +68,11 @@ void ctl_schedules_await_plans(struct ctl_leader *l,
 /* The number of due times that are shown. */
 #define CTL_SCHEDULE_NEXT 3
 
+/* Returns the number of schedules whose last due run put no job, and the first of them in `first`. */
+uint32_t ctl_schedules_count_blocked(const struct ctl_schedules *all,
+                                     const struct ctl_schedule **first);
+/* Returns the Unix time of the next run, as if the schedule were not paused. */
+int64_t ctl_schedule_next_s(const struct ctl_schedule *s, struct zone_files *zones);
 /* Returns true if this host's zone data give another next run than the leader has planned. */
 bool ctl_schedule_has_zone_mismatch(const struct ctl_schedule *s, struct zone_files *zones);
 /* Returns a definition with its next due times. The first is the leader's if the progress has it.

@@ -6,7 +6,6 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/jobs/ctl_diagnosis.h"
 
 const char *const ctl_tube_orders[] = {"name",     "jobs", "age",     "buried", "failed",
                                        "retrying", "runs", "trouble", NULL};
@@ -26,8 +25,8 @@ static uint64_t key_of(const struct wire_tube_row *t, enum ctl_tube_order order)
            : order == CTL_BY_FAILED          ? ctl_tube_failed(t)
            : order == CTL_BY_FAILED_ANYWHERE ? ctl_tube_failed(t) + t->failed_elsewhere
            : order == CTL_BY_RETRYING        ? t->retrying
-           : order == CTL_BY_TROUBLE         ? ctl_diagnose(t).concern == CTL_TROUBLE
-           : order == CTL_BY_CONCERN         ? ctl_diagnose(t).concern
+           : order == CTL_BY_TROUBLE         ? diagnose(t).concern == CONCERN_TROUBLE
+           : order == CTL_BY_CONCERN         ? diagnose(t).concern
            : order == CTL_BY_NAME            ? 0
            : order == CTL_BY_RUNS            ? ctl_tube_per_hour(t, t->activity.runs)
                                              : ctl_tube_jobs(t);
@@ -114,18 +113,23 @@ size_t ctl_tubes_first(const struct ctl_tubes *t,
                        size_t max)
 {
     size_t n = 0;
+    uint64_t least_key = 0; /* of the last one in `out` */
     for (size_t i = 0; i < t->n; i++) {
         if (!accepts(&t->rows[i], data)) {
             continue;
         }
         uint64_t key = key_of(&t->rows[i], order);
         size_t at = cb_min(n++, max);
+        if (at == max && key <= least_key) {
+            continue;
+        }
         while (at > 0 && key_of(out[at - 1], order) < key) {
             at--;
         }
         if (at < max) {
             memmove(out + at + 1, out + at, (cb_min(n, max) - at - 1) * sizeof(void *));
             out[at] = &t->rows[i];
+            least_key = key_of(out[cb_min(n, max) - 1], order);
         }
     }
     return n;
@@ -147,6 +151,30 @@ const struct wire_tube_row *ctl_tubes_longest_blocked(const struct ctl_tubes *t)
         }
     }
     return longest;
+}
+
+/* A row does not name the origins of its dead letters, so this compares the sums. If many tubes have
+ * sent a few each, or a framework has put them, only the dead-letter tube shows the trouble. */
+bool ctl_tubes_lists_origins(const struct ctl_tubes *t)
+{
+    uint64_t letters = 0;
+    uint64_t listed = 0;
+    for (const struct wire_tube_row *row = t->rows; row < t->rows + t->n; row++) {
+        letters += row->dead_letters;
+        if (row->failed_elsewhere > 0 && diagnose(row).concern == CONCERN_TROUBLE) {
+            listed += cb_excess(row->failed_elsewhere, row->failed_outside);
+        }
+    }
+    const struct wire_tube_row rest = {.failed_elsewhere = cb_excess(letters, listed)};
+    return diagnose(&rest).concern != CONCERN_TROUBLE;
+}
+
+enum concern ctl_tube_listed_concern(const struct wire_tube_row *t, bool lists_origins)
+{
+    const struct diagnosis d = diagnose(t);
+    bool only_holds_letters =
+        d.symptoms == 1U << SYMPTOM_FAILED && t->buried + t->failed_elsewhere == 0;
+    return lists_origins && only_holds_letters ? CONCERN_NORMAL : d.concern;
 }
 
 struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t)

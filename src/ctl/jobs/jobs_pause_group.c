@@ -60,7 +60,7 @@ bool jobs_pause_group(struct ctl_queue *q,
         return CB_FAIL(q->error,
                        "the tube %s has no groups; to give its new jobs one, run: coolbeans policy "
                        "set '%s' group=json:PATH%s",
-                       tube, tube, ctl_text_namespace_flag());
+                       tube, tube, ctl_text_target_flags());
     }
     if (reply.code == CB_REPLY_REPEATED) {
         warnings->lines[warnings->n++] = "the group was not paused";

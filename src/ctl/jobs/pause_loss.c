@@ -39,7 +39,7 @@ void pause_loss_warn(struct ctl_queue *q, const struct ctl_policy_change *c)
                         ? "groups new jobs by another field. They wait only if that field names a "
                           "paused group"
                         : "gives new jobs no group, so they run despite the pause",
-                    CTL_TEXT(t->name), ctl_text_namespace_flag());
+                    CTL_TEXT(t->name), ctl_text_target_flags());
         }
     }
     ctl_tubes_fini(&tubes);

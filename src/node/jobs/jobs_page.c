@@ -5,7 +5,6 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
-#include "node/jobs/jobs_flow.h"
 #include "node/jobs/jobs_scope.h"
 #include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_group.h"
@@ -13,6 +12,7 @@
 #include "node/jsm/jsm_origin.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_workers.h"
+#include "node/tubes/tube_row.h"
 
 _Static_assert((int)WIRE_ORDER_NEWEST == (int)JSM_ORDER_NEWEST &&
                    (int)WIRE_ORDER_PRIORITY == (int)JSM_ORDER_PRIORITY,
@@ -91,81 +91,18 @@ find_group(const struct proposer_reading *r, struct cb_span tube, struct cb_span
 
 /* ---- tubes ---- */
 
-/* Rounds up, because 0 means that there is no sample. */
-static uint64_t us_of(uint64_t ns)
-{
-    return (ns + 999) / 1000;
-}
-
-static struct wire_tube_activity activity_of(const struct jsm_activity_view *a)
-{
-    const uint64_t *wait = a->percentiles_ns[JSM_WAITED];
-    const uint64_t *run = a->percentiles_ns[JSM_RAN];
-    return (struct wire_tube_activity){
-        .window_ms = a->window_ns / CB_NS_PER_MS,
-        .runs = a->runs,
-        .failures = a->failures,
-        .wait_p50_us = us_of(wait[JSM_P50]),
-        .wait_p95_us = us_of(wait[JSM_P95]),
-        .wait_p99_us = us_of(wait[JSM_P99]),
-        .run_p50_us = us_of(run[JSM_P50]),
-        .run_p95_us = us_of(run[JSM_P95]),
-        .run_p99_us = us_of(run[JSM_P99]),
-    };
-}
-
-/* Counts the dead letters that the tube's list of failed jobs shows to this caller. */
-static void count_letters(struct wire_tube_row *row, const struct jsm *m, struct cb_span ns)
-{
-    uint8_t text[CB_TUBE_NAME_MAX];
-    const struct jsm_letters n =
-        jsm_read_letters(m, ns.len > 0 ? cb_namespace_join(ns, row->name, text) : row->name);
-    row->failed_elsewhere = (uint64_t)n.in_same + n.in_none + (ns.len > 0 ? 0 : n.in_other);
-    row->failed_outside = ns.len > 0 ? n.in_none : 0;
-}
-
 static void add_tube(struct wire_tube_page *page,
                      const struct proposer_reading *r,
                      struct cb_span ns,
                      uint32_t place)
 {
     struct jsm_tube_view t;
-    struct jsm_activity_view activity;
     jsm_read_tube_at(r->machine, place, &t);
-    if (!cb_namespace_contains(ns, t.name)) {
-        return;
+    if (cb_namespace_contains(ns, t.name)) {
+        struct wire_tube_row *row = wire_tube_page_add(page);
+        tube_row_fill(row, r->machine, &t, r->elapsed_ns);
+        row->name = cb_namespace_strip(ns, t.name);
     }
-    jsm_read_activity(r->machine, place, r->elapsed_ns, &activity);
-    uint64_t age_ns = jsm_read_oldest_age_ns(r->machine, place);
-    const struct jsm_groups_view g = jsm_read_groups(r->machine, place);
-    *wire_tube_page_add(page) = (struct wire_tube_row){
-        .name = cb_namespace_strip(ns, t.name),
-        .throttle =
-            t.throttle == CB_THROTTLE_NONE && g.is_throttled ? WIRE_THROTTLE_GROUP : t.throttle,
-        .groups = {.count = g.groups,
-                   .throttled = g.throttled,
-                   .blocked = g.blocked,
-                   .closed = g.closed,
-                   .paused = g.paused,
-                   .jobs = g.jobs,
-                   .blocked_ms = g.blocked > 0 ? (g.blocked_ns + r->elapsed_ns) / CB_NS_PER_MS : 0},
-        .ready = t.ready,
-        .reserved = t.reserved,
-        .delayed = t.delayed,
-        .buried = t.buried,
-        .dead_letters = t.dead_letters,
-        .retrying = t.retrying,
-        .activity = activity_of(&activity),
-        .bytes = t.body_bytes,
-        .urgent = t.urgent,
-        .puts = t.total_jobs,
-        .deletes = t.cmd_delete,
-        .watching = t.watching,
-        .waiting = t.waiting,
-        .pause_left_ms = left_ms(r, t.pause_left_ns),
-        .oldest_ready_ms = age_ns != JSM_NEVER ? (age_ns + r->elapsed_ns) / CB_NS_PER_MS : 0,
-    };
-    jobs_flow_fill(&page->tubes[page->n_tubes - 1], r, &t, &activity.minute);
 }
 
 /* Limits the rows for tubes of which only dead letters are left. */
@@ -184,10 +121,8 @@ static void add_recent_tube(void *data, struct cb_span name, const struct jsm_ac
     const struct recent_tubes *recent = data;
     if (recent->only.len > 0 ? cb_span_eq(recent->only, name)
                              : cb_namespace_contains(recent->ns, name)) {
-        *wire_tube_page_add(recent->page) = (struct wire_tube_row){
-            .name = cb_namespace_strip(recent->ns, name),
-            .activity = activity_of(a),
-            .flow = {.runs = a->minute.runs, .failures = a->minute.failures}};
+        *wire_tube_page_add(recent->page) =
+            tube_row_of_recent(cb_namespace_strip(recent->ns, name), a);
     }
 }
 
@@ -204,7 +139,7 @@ static bool add_origin(void *data, struct cb_span name)
     struct jsm_tube_view t;
     struct wire_tube_row row = {.name = cb_namespace_strip(o->ns, name)};
     if (row.name.len > 0 && !jsm_read_tube(o->machine, name, &t)) {
-        count_letters(&row, o->machine, o->ns);
+        tube_row_count_letters(&row, o->machine, o->ns);
     }
     bool is_new = row.failed_elsewhere > 0;
     for (uint32_t i = 0; is_new && i < o->n_recent; i++) {
@@ -253,7 +188,7 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
         page.next = place;
     }
     for (uint32_t i = 0; i < page.n_tubes; i++) {
-        count_letters(&page.tubes[i], r->machine, ns);
+        tube_row_count_letters(&page.tubes[i], r->machine, ns);
     }
     wire_tube_page_encode(&page, out);
     wire_tube_page_fini(&page);
@@ -379,6 +314,11 @@ static bool add_worker(void *data, const struct jsm_worker_view *v)
     bool is_shared = row.n_tubes < n_tubes || row.n_jobs < n_jobs;
     row.watching = is_shared ? row.n_tubes : v->n_tubes;
     row.reserved = is_shared ? row.n_jobs : v->n_jobs;
+    if (!is_shared) {
+        row.is_counted = true;
+        row.runs = v->runs;
+        row.failures = v->failures;
+    }
     if (!is_shared || row.n_tubes + row.n_jobs > 0) {
         *wire_worker_page_add(&w->page) = row;
     }

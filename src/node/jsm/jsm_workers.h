@@ -14,6 +14,7 @@ struct jsm_worker_view {
     struct cb_span address, proxy; /* the address is empty if the proxy has not sent it */
     struct cb_span host;           /* as in cb_peer.h */
     bool is_waiting;
+    uint64_t runs, failures;  /* since this member has known the connection */
     uint32_t n_tubes, n_jobs; /* including those that are not named */
     struct cb_span tubes[JSM_WORKER_ITEMS_MAX];
     struct {

@@ -1,6 +1,5 @@
 #include "node/metrics/metrics_jobs.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/cb_math.h"
@@ -11,129 +10,20 @@
 #include "node/jsm/jsm_group.h"
 #include "node/metrics/metrics_limits.h"
 #include "node/metrics/metrics_policies.h"
+#include "node/metrics/metrics_tubes.h"
 
-#define N_STATES 4
-static const char *const state_names[N_STATES] = {"ready", "reserved", "delayed", "buried"};
+static const char *const state_names[METRICS_STATES] = {"ready", "reserved", "delayed", "buried"};
 
-struct tube {
-    struct jsm_tube_view view;
-    struct jsm_groups_view groups;
-    uint64_t age_ns; /* of its oldest ready job */
-    uint64_t failed, paused;
-    struct jsm_activity_view activity; /* only of a named tube */
-};
-
-struct tubes {
-    struct tube named[METRICS_TUBES_MAX]; /* a heap: the one with the fewest jobs first */
-    size_t n;
-    uint64_t left_out;
-    uint64_t others[N_STATES];  /* jobs in those */
-    uint64_t others_age_ns;     /* of the oldest that is ready there */
-    uint64_t others_blocked_ns; /* the longest that a group is blocked there */
-    uint64_t failed, retrying;  /* jobs in all tubes */
-};
-
-static void states_of(const struct jsm_tube_view *v, uint64_t out[static N_STATES])
+static void states_of(const struct jsm_tube_view *v, uint64_t out[static METRICS_STATES])
 {
-    const uint64_t jobs[N_STATES] = {v->ready, v->reserved, v->delayed, v->buried};
+    const uint64_t jobs[METRICS_STATES] = {v->ready, v->reserved, v->delayed, v->buried};
     memcpy(out, jobs, sizeof(jobs));
 }
 
-static uint64_t size_of(const struct jsm_tube_view *v)
+static void add_watchers(struct metrics_tubes *t, const struct metrics_unlogged *unlogged)
 {
-    return v->ready + v->reserved + v->delayed + v->buried;
-}
-
-/* Of two with as many jobs the one that comes later in the alphabet is the lesser: a scrape names
- * the same tubes each time. */
-static int compare(const void *pa, const void *pb)
-{
-    const struct jsm_tube_view *a = &((const struct tube *)pa)->view;
-    const struct jsm_tube_view *b = &((const struct tube *)pb)->view;
-    if (size_of(a) != size_of(b)) {
-        return size_of(a) < size_of(b) ? -1 : 1;
-    }
-    size_t len = a->name.len < b->name.len ? a->name.len : b->name.len;
-    int order = memcmp(b->name.ptr, a->name.ptr, len);
-    return order != 0 ? order : a->name.len < b->name.len ? 1 : -1;
-}
-
-static void sink(struct tubes *t)
-{
-    size_t at = 0;
-    for (;;) {
-        size_t least = at;
-        for (size_t child = 2 * at + 1; child <= 2 * at + 2 && child < t->n; child++) {
-            least = compare(&t->named[child], &t->named[least]) < 0 ? child : least;
-        }
-        if (least == at) {
-            return;
-        }
-        struct tube moved = t->named[at];
-        t->named[at] = t->named[least];
-        t->named[least] = moved;
-        at = least;
-    }
-}
-
-static void leave_out(struct tubes *t, const struct tube *v)
-{
-    uint64_t jobs[N_STATES];
-    states_of(&v->view, jobs);
-    /* An alert could not tell that the old job is in a throttled tube, which has no series. */
-    bool is_limited = v->view.throttle == CB_THROTTLE_CONCURRENCY ||
-                      v->view.throttle == CB_THROTTLE_RATE || v->groups.is_throttled;
-    if (!is_limited && v->age_ns > t->others_age_ns) {
-        t->others_age_ns = v->age_ns;
-    }
-    t->others_blocked_ns = cb_max(t->others_blocked_ns, v->groups.blocked_ns);
-    t->left_out++;
-    for (size_t i = 0; i < N_STATES; i++) {
-        t->others[i] += jobs[i];
-    }
-}
-
-static void add(struct tubes *t, const struct tube *v)
-{
-    if (t->n < METRICS_TUBES_MAX) {
-        t->named[t->n++] = *v;
-        if (t->n == METRICS_TUBES_MAX) { /* sorted is a heap too */
-            qsort(t->named, t->n, sizeof(t->named[0]), compare);
-        }
-        return;
-    }
-    if (compare(v, &t->named[0]) <= 0) {
-        leave_out(t, v);
-        return;
-    }
-    leave_out(t, &t->named[0]);
-    t->named[0] = *v;
-    sink(t);
-}
-
-static struct tubes *choose(const struct jsm *m, uint64_t now_ns)
-{
-    struct tubes *t = cb_calloc(1, sizeof(*t));
-    now_ns = now_ns > jsm_stamp_ns(m) ? now_ns : jsm_stamp_ns(m);
-    for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
-        uint64_t age_ns = jsm_read_oldest_age_ns(m, i);
-        struct tube v = {.age_ns = age_ns != JSM_NEVER ? age_ns + now_ns - jsm_stamp_ns(m) : 0};
-        jsm_read_tube_at(m, i, &v.view);
-        v.groups = jsm_read_groups(m, i);
-        v.groups.blocked_ns += v.groups.blocked > 0 ? now_ns - jsm_stamp_ns(m) : 0;
-        v.failed = v.view.buried + v.view.dead_letters;
-        v.paused = v.view.pause_left_ns > now_ns - jsm_stamp_ns(m);
-        t->failed += v.failed;
-        t->retrying += v.view.retrying;
-        add(t, &v);
-    }
-    return t;
-}
-
-static void add_watchers(struct tubes *t, const struct metrics_unlogged *unlogged)
-{
-    struct cb_span names[METRICS_TUBES_MAX];
-    uint64_t watching[METRICS_TUBES_MAX];
+    struct cb_span names[METRICS_NAMED_MAX];
+    uint64_t watching[METRICS_NAMED_MAX];
     for (size_t i = 0; i < t->n; i++) {
         names[i] = t->named[i].view.name;
         watching[i] = t->named[i].view.watching;
@@ -149,9 +39,9 @@ static void add_watchers(struct tubes *t, const struct metrics_unlogged *unlogge
 static void write_states(struct cb_buf *out,
                          const char *name,
                          const struct cb_span *tube,
-                         const uint64_t jobs[static N_STATES])
+                         const uint64_t jobs[static METRICS_STATES])
 {
-    for (size_t i = 0; i < N_STATES; i++) {
+    for (size_t i = 0; i < METRICS_STATES; i++) {
         struct metrics_label labels[2] = {{"state", cb_span_str(state_names[i])}};
         if (tube != NULL) {
             labels[1] = (struct metrics_label){"tube", *tube};
@@ -160,11 +50,11 @@ static void write_states(struct cb_buf *out,
     }
 }
 
-#define AT(member) offsetof(struct tube, member)
+#define AT(member) offsetof(struct metrics_tube, member)
 
 /* Writes a metric with a sample for each named tube, of the uint64_t at `offset`. */
 static void write_column(struct cb_buf *out,
-                         const struct tubes *t,
+                         const struct metrics_tubes *t,
                          void (*begin)(struct cb_buf *out, const char *name, const char *help),
                          const char *name,
                          const char *help,
@@ -179,11 +69,12 @@ static void write_column(struct cb_buf *out,
     }
 }
 
-static void write_tubes(struct cb_buf *out, const struct tubes *t)
+static void write_tubes(struct cb_buf *out, const struct metrics_tubes *t)
 {
-    metrics_gauge(out, "coolbeans_tube_jobs", "Jobs in a tube by state, for the largest tubes.");
+    metrics_gauge(out, "coolbeans_tube_jobs",
+                  "Jobs in a tube by state, for the tubes that have series.");
     for (size_t i = 0; i < t->n; i++) {
-        uint64_t jobs[N_STATES];
+        uint64_t jobs[METRICS_STATES];
         states_of(&t->named[i].view, jobs);
         write_states(out, "coolbeans_tube_jobs", &t->named[i].view.name, jobs);
     }
@@ -199,12 +90,12 @@ static void write_tubes(struct cb_buf *out, const struct tubes *t)
                  AT(paused));
     metrics_gauge(out, "coolbeans_other_tubes_jobs",
                   "Jobs by state in the tubes that have no series of their own.");
-    write_states(out, "coolbeans_other_tubes_jobs", NULL, t->others);
+    write_states(out, "coolbeans_other_tubes_jobs", NULL, t->others.jobs);
     metrics_gauge_of(out, "coolbeans_other_tubes", "Tubes that have no series of their own.",
-                     t->left_out);
+                     t->others.count);
 }
 
-static void write_ages(struct cb_buf *out, const struct tubes *t)
+static void write_ages(struct cb_buf *out, const struct metrics_tubes *t)
 {
     const char *name = "coolbeans_tube_oldest_ready_job_age_seconds";
     metrics_gauge(out, name,
@@ -216,16 +107,16 @@ static void write_ages(struct cb_buf *out, const struct tubes *t)
     metrics_gauge_ns_of(out, "coolbeans_other_tubes_oldest_ready_job_age_seconds",
                         "Age of the oldest ready job in the tubes that have no series of their "
                         "own, except throttled tubes.",
-                        t->others_age_ns);
+                        t->others.age_ns);
 }
 
-static bool has_group_key(const struct tube *t)
+static bool has_group_key(const struct metrics_tube *t)
 {
     return cb_policy_get(t->view.policy, CB_POLICY_GROUP) != NULL;
 }
 
 /* Names of groups are no labels, because producers choose them and their number has no limit. */
-static void write_groups(struct cb_buf *out, const struct tubes *t)
+static void write_groups(struct cb_buf *out, const struct metrics_tubes *t)
 {
     static const struct {
         const char *name, *help;
@@ -252,10 +143,10 @@ static void write_groups(struct cb_buf *out, const struct tubes *t)
     metrics_gauge_ns_of(out, "coolbeans_other_tubes_group_blocked_seconds",
                         "The longest time that a group has been blocked in the tubes that have no "
                         "series of their own.",
-                        t->others_blocked_ns);
+                        t->others.blocked_ns);
 }
 
-static void write_throttles(struct cb_buf *out, const struct tubes *t)
+static void write_throttles(struct cb_buf *out, const struct metrics_tubes *t)
 {
     static const enum cb_policy_key keys[CB_THROTTLE_END] = {
         [CB_THROTTLE_CONCURRENCY] = CB_POLICY_CONCURRENCY,
@@ -282,7 +173,7 @@ static void write_throttles(struct cb_buf *out, const struct tubes *t)
 }
 
 /* A histogram for each tube would take seven times as many series. */
-static void write_percentiles(const struct tubes *t,
+static void write_percentiles(const struct metrics_tubes *t,
                               enum jsm_duration kind,
                               const char *name,
                               const char *help,
@@ -300,12 +191,8 @@ static void write_percentiles(const struct tubes *t,
     }
 }
 
-static void
-write_failures(struct cb_buf *out, struct tubes *t, const struct jsm *m, uint64_t now_ns)
+static void write_failures(struct cb_buf *out, const struct metrics_tubes *t, const struct jsm *m)
 {
-    for (struct tube *v = t->named; v < t->named + t->n; v++) {
-        jsm_read_activity(m, v->view.place, cb_excess(now_ns, jsm_stamp_ns(m)), &v->activity);
-    }
     metrics_gauge_of(out, "coolbeans_jobs_failed", "Buried jobs and dead letters.", t->failed);
     metrics_gauge_of(out, "coolbeans_jobs_retrying",
                      "Jobs that are delayed after a failed attempt.", t->retrying);
@@ -323,6 +210,34 @@ write_failures(struct cb_buf *out, struct tubes *t, const struct jsm *m, uint64_
                       "Time until a job's first reservation, in the last 5 to 10 minutes.", out);
     write_percentiles(t, JSM_RAN, "coolbeans_tube_run_seconds",
                       "Duration of a reservation, in the last 5 to 10 minutes.", out);
+}
+
+static void write_troubles(struct cb_buf *out, const struct metrics_tubes *t)
+{
+    const char *name = "coolbeans_tube_trouble";
+    metrics_gauge(out, name, "1 for each symptom of a tube that is in trouble; otherwise absent.");
+    for (const struct metrics_tube *v = t->named; v < t->named + t->n; v++) {
+        for (enum symptom s = SYMPTOM_NONE + 1; s < SYMPTOM_END; s++) {
+            if (diagnosis_has(&v->diagnosis, s)) {
+                const struct metrics_label labels[] = {{"tube", v->view.name},
+                                                       {"symptom", cb_span_str(symptom_names[s])}};
+                metrics_sample(out, name, labels, 2, 1);
+            }
+        }
+    }
+    name = "coolbeans_tube_stuck";
+    metrics_gauge(out, name,
+                  "1 while 'coolbeans doctor --tubes' warns of a tube; otherwise absent.");
+    for (const struct metrics_tube *v = t->named; v < t->named + t->n; v++) {
+        if (v->diagnosis.alarm != ALARM_NONE) {
+            metrics_sample(out, name, &(struct metrics_label){"tube", v->view.name}, 1, 1);
+        }
+    }
+    metrics_gauge_of(out, "coolbeans_other_tubes_in_trouble",
+                     "Tubes in trouble that have no series of their own.", t->others.in_trouble);
+    metrics_gauge_of(out, "coolbeans_other_tubes_stuck",
+                     "Of these, the tubes of which 'coolbeans doctor --tubes' warns.",
+                     t->others.stuck);
 }
 
 static void write_commands(struct cb_buf *out, const struct jsm_view *v)
@@ -375,7 +290,7 @@ void metrics_jobs(const struct jsm *m,
 {
     struct jsm_view v;
     jsm_read_stats(m, &v);
-    const uint64_t jobs[N_STATES] = {v.ready, v.reserved, v.delayed, v.buried};
+    const uint64_t jobs[METRICS_STATES] = {v.ready, v.reserved, v.delayed, v.buried};
     metrics_gauge(out, "coolbeans_jobs", "Jobs by state.");
     write_states(out, "coolbeans_jobs", NULL, jobs);
     metrics_gauge_of(out, "coolbeans_jobs_urgent", "Ready jobs with a priority below 1024.",
@@ -389,7 +304,7 @@ void metrics_jobs(const struct jsm *m,
     metrics_gauge_of(out, "coolbeans_sessions", "Proxies that have a session.", count_sessions(m));
     write_times(out, jsm_read_times(m));
     write_commands(out, &v);
-    struct tubes *t = choose(m, now_ns);
+    struct metrics_tubes *t = metrics_tubes_create(m, cb_excess(now_ns, jsm_stamp_ns(m)));
     if (unlogged != NULL) {
         v.workers += unlogged->workers;
         add_watchers(t, unlogged);
@@ -399,7 +314,8 @@ void metrics_jobs(const struct jsm *m,
     write_ages(out, t);
     write_throttles(out, t);
     write_groups(out, t);
-    write_failures(out, t, m, now_ns);
+    write_failures(out, t, m);
+    write_troubles(out, t);
     cb_free(t);
     metrics_policies(m, out);
     metrics_limits(m, out);

@@ -1,8 +1,7 @@
 /* What the job machine has to tell: jobs by tube and state, commands, clients.
  *
- * Every node has the same state, so each tells the same, but for what it has not applied yet. Tubes
- * are the users' and may be many: the METRICS_TUBES_MAX with the most jobs are named, all others
- * are one sum, so that a scrape stays small.
+ * Every node has the same state, so each tells the same, but for what it has not applied yet. 
+ * metrics_tubes.h chooses the tubes that get series.
  * Owns:     nothing.
  * Threads:  the loop's, between two applies.
  * Errors:   none. */
@@ -10,8 +9,6 @@
 #define CB_NODE_METRICS_METRICS_JOBS_H
 
 #include "common/base/cb_buf.h"
-
-#define METRICS_TUBES_MAX 100
 
 struct jsm;
 

@@ -200,8 +200,9 @@ def incidents(options):
             stack.enter_context(tube)
         await_all("every cause is shown", wanted, tool, page, began)
 
-        troubles = sorted(["dead_letters-2", *(name for name in wanted if wanted[name][1] == "trouble")])
+        troubles = sorted(name for name in wanted if wanted[name][1] == "trouble")
         equal(page.texts("#troubles p a"), troubles, "the tubes that need attention")
+        troubles = sorted(["dead_letters-2", *troubles])
         equal(page.texts("#tube-rows a"), troubles + sorted(set(wanted) - set(troubles)), "the order of the rows")
         cron = manual.block("docs/operations/monitoring.md#without-prometheus").text
         for words, severity in (["doctor"], "note"), (cron.split("$(coolbeans ")[1].split(" 2>")[0].split(), "warning"):

@@ -6,11 +6,13 @@
 #include "common/base/cb_namespace.h"
 #include "common/base/cb_step.h"
 #include "common/sys/cb_clock.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_expiry.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_repair.h"
 #include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_schedules.h"
 
 #define TUBES_SHOWN 50
 #define CONCERNS_SHOWN 12
@@ -80,11 +82,6 @@ static json_t *outage_of(const struct ctl_leader *leader)
     return json_pack("{s:o,s:o}", "members", members, "advice", ctl_json_take_text(&advice));
 }
 
-static uint64_t finished_of(const struct wire_tube_row *row)
-{
-    return cb_excess(row->flow.runs, row->flow.failures);
-}
-
 /* The page counts a dead letter as failed and not as ready, and a retry not as delayed. */
 static json_t *tube_json(const struct wire_tube_row *row)
 {
@@ -92,7 +89,7 @@ static json_t *tube_json(const struct wire_tube_row *row)
     ctl_json_set_number(tube, "due", cb_excess(row->ready, row->dead_letters));
     ctl_json_set_number(tube, "scheduled", cb_excess(row->delayed, row->retrying));
     ctl_json_set_number(tube, "runs_per_min", row->flow.runs);
-    ctl_json_set_number(tube, "finished_per_min", finished_of(row));
+    ctl_json_set_number(tube, "finished_per_min", diagnosis_finished(row));
     ctl_json_set_number(tube, "failures_per_min", row->flow.failures);
     struct cb_buf text = CB_BUF_NULL;
     ctl_diagnosis_label(&text, row);
@@ -111,6 +108,7 @@ static json_t *total_json(const struct ctl_tubes *tubes)
         oldest_ms = cb_max(oldest_ms, t->ready > t->dead_letters ? t->oldest_ready_ms : 0);
         sums.flow.runs += t->flow.runs;
         sums.flow.failures += t->flow.failures;
+        sums.progress.postponed += t->progress.postponed;
     }
     json_t *total = tube_json(&sums);
     ctl_json_set_number(total, "failed", ctl_tube_failed(&sums) + sums.failed_outside);
@@ -118,6 +116,25 @@ static json_t *total_json(const struct ctl_tubes *tubes)
     ctl_json_set_number(total, "runs_per_hour", sums.activity.runs);
     ctl_json_set_number(total, "failures_per_hour", sums.activity.failures);
     return total;
+}
+
+/* Schedules come with their bodies, so they are read less often than the tubes. */
+static void read_schedules(struct dashboard_overview *o)
+{
+    if (!o->tubes.tracks_failures || now_ns() < o->schedules_due_ns) {
+        return;
+    }
+    struct ctl_schedules all = {0};
+    const struct ctl_schedule *first = NULL;
+    bool ok = ctl_schedules_read(o->queue->leader, "", 0, &all);
+    o->n_blocked_schedules = ok ? ctl_schedules_count_blocked(&all, &first) : 0;
+    if (first != NULL) {
+        (void)snprintf(o->blocked_schedule, sizeof(o->blocked_schedule), "%.*s",
+                       CTL_TEXT(first->definition.name));
+    }
+    o->schedules_due_ns = now_ns() + REUSE_MAX_NS;
+    cb_buf_clear(o->queue->error);
+    ctl_schedules_fini(&all);
 }
 
 static bool read_cluster(struct dashboard_overview *o)
@@ -135,6 +152,7 @@ static bool read_cluster(struct dashboard_overview *o)
     json_decref(o->total);
     o->cluster = cluster_of(ctl_leader_status(o->queue->leader), o->queue->targets->proxy);
     o->total = total_json(&o->tubes);
+    read_schedules(o);
     return true;
 }
 
@@ -151,7 +169,7 @@ static void record(struct dashboard_overview *o)
     for (size_t i = 0; i < o->tubes.n; i++) {
         const struct wire_tube_row *t = &o->tubes.rows[i];
         dashboard_history_add(&o->of_tubes, t->name, t->ready);
-        dashboard_history_add(&o->of_finished, t->name, finished_of(t));
+        dashboard_history_add(&o->of_finished, t->name, diagnosis_finished(t));
         dashboard_history_add(&o->of_failures, t->name, t->flow.failures);
     }
 }
@@ -218,9 +236,9 @@ static bool is_listed(const struct wire_tube_row *t, const void *filter)
                         cb_span_str(CB_ERRORS_TUBE)));
 }
 
-static bool is_of_concern(const struct wire_tube_row *t, CB_UNUSED const void *data)
+static bool is_of_concern(const struct wire_tube_row *t, const void *lists_origins)
 {
-    return ctl_diagnose(t).concern != CTL_NORMAL;
+    return ctl_tube_listed_concern(t, *(const bool *)lists_origins) != CONCERN_NORMAL;
 }
 
 static json_t *rows_json(const struct wire_tube_row *const *rows, size_t n)
@@ -248,8 +266,14 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
     ctl_json_set(answer, "chosen", chosen != NULL ? tube_json(chosen) : json_null());
     ctl_json_set(answer, "tracks_failures", json_boolean(o->tubes.tracks_failures));
     ctl_json_set_number(answer, "read_ms", o->read_ns / CB_NS_PER_MS);
-    size_t n =
-        ctl_tubes_first(&o->tubes, CTL_BY_CONCERN, is_of_concern, NULL, rows, CONCERNS_SHOWN);
+    if (o->n_blocked_schedules > 0) {
+        ctl_json_set(answer, "blocked_schedules",
+                     json_pack("{s:s,s:I}", "first", o->blocked_schedule, "count",
+                               (json_int_t)o->n_blocked_schedules));
+    }
+    const bool lists_origins = ctl_tubes_lists_origins(&o->tubes);
+    size_t n = ctl_tubes_first(&o->tubes, CTL_BY_CONCERN, is_of_concern, &lists_origins, rows,
+                               CONCERNS_SHOWN);
     ctl_json_set(answer, "concerns", rows_json(rows, cb_min(n, CONCERNS_SHOWN)));
     ctl_json_set_number(answer, "more_concerns", cb_excess(n, CONCERNS_SHOWN));
     n = ctl_tubes_first(&o->tubes,

@@ -14,6 +14,9 @@
 struct dashboard_overview {
     struct ctl_queue *queue;
     bool is_shared; /* otherwise each request reads the cluster, and there is no history */
+    uint64_t schedules_due_ns;
+    uint32_t n_blocked_schedules;
+    char blocked_schedule[CB_TUBE_NAME_MAX + 1]; /* the first of them */
     struct ctl_tubes tubes;
     json_t *cluster, *total;
     json_t *outage;      /* the members' own replies, if the last reading found no leader */

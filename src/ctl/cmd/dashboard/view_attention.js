@@ -20,6 +20,13 @@ function drawWelcome({ total, cluster, namespace }) {
   fill($("welcome"), { address: proxy || "your proxy", command: `coolbeans put emails hello${flags}` });
 }
 
+function drawSchedules({ blocked_schedules: blocked }) {
+  $("blocked-schedules").hidden = !blocked;
+  if (!blocked) return;
+  const others = blocked.count > 1 ? `, nor did ${count(blocked.count - 1, "other schedule")}` : "";
+  fill($("blocked-schedules"), { text: `The schedule ${blocked.first} put no job when it was last due${others}.` });
+}
+
 export default {
   id: "attention",
   isShown: () => !view.name && !view.tube,
@@ -30,6 +37,7 @@ export default {
       list.parentElement.hidden = !tubes.length;
     }
     setText($("attention-note"), overview.more_concerns ? `Jobs wait in ${count(overview.more_concerns, "more tube")}.` : "");
+    drawSchedules(overview);
     drawWelcome(overview);
   },
 };

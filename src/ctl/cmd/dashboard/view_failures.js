@@ -9,8 +9,15 @@ import { CAUSES, count, describeJob, number, time } from "./page_text.js";
 const TITLES = { failed: "Failed jobs", retrying: "Retrying jobs" };
 const WHEN_EMPTY = {
   failed: "No failed jobs.",
-  retrying: "No retrying jobs. With the policy count-releases=no, a released job counts as delayed, even after an error.",
+  retrying: "No retrying jobs. With the policy count-releases=no, a released job counts as retrying only after an error text.",
 };
+
+// A group exists only within its tube, so its list lacks the dead letters that have left.
+function describeEmpty({ chosen }) {
+  const letters = view.name === "failed" && view.group ? chosen?.failed_elsewhere : 0;
+  if (!letters) return WHEN_EMPTY[view.name];
+  return `This list leaves out the tube's ${count(letters, "dead letter")} in other tubes. To find the group's, search all failed jobs for PATH=VALUE.`;
+}
 
 const list = new JobList("failure-", (row, job) => {
   const { attempts, cause, ago_ms, origin } = job.failure;
@@ -37,5 +44,5 @@ export default {
     list.restart();
   },
   load: (overview) => (overview.tracks_failures ? list.load("newest") : null),
-  draw: (_overview, page) => list.draw(page, page ? WHEN_EMPTY[view.name] : ""),
+  draw: (overview, page) => list.draw(page, page ? describeEmpty(overview) : ""),
 };

@@ -17,7 +17,7 @@ function drawSchedules({ schedules, total }) {
       job: job ? `${job} (${state ?? "unknown"})` : "–",
       when,
       summary: `${tube} · ${when}`,
-      last: last ? `${time(Math.max(0, Date.now() - Date.parse(last)))} ago` : "–",
+      last: last ? `${["run", "late"].includes(event) ? "ran" : event} ${time(Math.max(0, Date.now() - Date.parse(last)))} ago` : "–",
       next: next ? `in ${time(Math.max(0, Date.parse(next) - Date.now()))}` : "paused",
     });
     row.title = `${name}\nLast: ${last ?? "none"}\nNext: ${next ?? "none"}`;

@@ -16,6 +16,8 @@ function drawWorker(row, [, worker]) {
     proxy: worker.proxy ?? "–",
     state: worker.state,
     tubes: worker.tubes.join(", ") + rest(worker.watching, worker.tubes),
+    runs: worker.runs === null ? "–" : number(worker.runs),
+    failures: worker.failures === null ? "–" : number(worker.failures),
     more: rest(worker.reserved, worker.jobs),
   });
   row.className = TONES[worker.state];
@@ -36,7 +38,8 @@ function describe({ workers, has_more, unlisted }) {
 }
 
 function drawWorkers(page) {
-  drawRows($("worker-rows"), "worker-row", [...(page?.workers ?? []).entries()], ([place]) => place, drawWorker);
+  const workers = [...(page?.workers ?? [])].sort((a, b) => b.failures - a.failures); // a broken host comes first
+  drawRows($("worker-rows"), "worker-row", [...workers.entries()], ([place]) => place, drawWorker);
   setText($("workers-note"), page ? describe(page) : "");
 }
 

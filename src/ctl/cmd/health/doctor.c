@@ -40,7 +40,7 @@ static enum cli_exit run_doctor(struct cli *cli)
 
 static const struct cb_option doctor_flags[] = {
     {CLI_OPTION(doctor_options, tubes, "tubes", FLAG, NULL),
-     .help = "count a tube that is full, looping or 15 minutes without workers as a warning"},
+     .help = "warn of a tube that is full or looping, or whose work has stopped for 15 minutes"},
     /* It was unambiguous up to 0.6.0. */
     {CLI_OPTION(doctor_options, timeout_ns, "t", DURATION, "TIME"), CLI_TIMEOUT_RANGE},
 };

@@ -128,6 +128,9 @@ static void ask_for_policies(struct doctor_facts *f, const struct ctl_member *le
     if (!ctl_queue_tubes(&queue, NULL, &f->tubes)) {
         ctl_tubes_fini(&f->tubes);
     }
+    if (f->tubes.tracks_failures && !ctl_schedules_read(l, "", 0, &f->schedules)) {
+        ctl_schedules_fini(&f->schedules);
+    }
     ctl_leader_close(l);
     cb_buf_fini(&ignored);
 }
@@ -166,6 +169,7 @@ void doctor_facts_fini(struct doctor_facts *f)
     cb_free(f->proxies);
     cb_free(f->locked_out);
     cb_free(f->stranded);
+    ctl_schedules_fini(&f->schedules);
     ctl_policies_fini(&f->policies);
     ctl_tubes_fini(&f->tubes);
 }

@@ -12,6 +12,7 @@
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/ctl_targets.h"
 #include "ctl/jobs/ctl_history.h"
+#include "ctl/jobs/ctl_schedules.h"
 #include "ctl/jobs/ctl_tubes.h"
 #include "ctl/jobs/ctl_usage.h"
 
@@ -45,11 +46,12 @@ struct doctor_facts {
     uint32_t n_locked_out;
     struct wire_watch *stranded; /* proxies that reach a member, but cannot use the leader */
     uint32_t n_stranded;
-    struct ctl_policies policies; /* empty if they cannot be read */
-    struct ctl_tubes tubes;       /* the same */
-    bool warns_of_tubes;          /* the caller may set it */
-    uint64_t forgotten_puts;      /* by all policies together */
-    bool is_forgetting;           /* that number rose while it was watched */
+    struct ctl_policies policies;   /* empty if they cannot be read */
+    struct ctl_tubes tubes;         /* the same */
+    struct ctl_schedules schedules; /* the same */
+    bool warns_of_tubes;            /* the caller may set it */
+    uint64_t forgotten_puts;        /* by all policies together */
+    bool is_forgetting;             /* that number rose while it was watched */
     struct ctl_largest largest;
     struct ctl_history_survey history; /* empty unless the caller fills it */
     struct cb_trust own_trust;         /* of this tool's identity */

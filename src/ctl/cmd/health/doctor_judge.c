@@ -274,17 +274,7 @@ static void judge_blocked_groups(const struct visit *v)
     }
 }
 
-static const struct doctor_check *check_of_tube(const struct wire_tube_row *t)
-{
-    const struct ctl_diagnosis d = ctl_diagnose(t);
-    bool is_long = ctl_diagnosis_idle_ms(t) >= CTL_LONG_WAIT_MS;
-    return t->flow.is_full                            ? &check_tube_full
-           : d.wait == CTL_TUBE_LOOPING               ? &check_tube_looping
-           : d.wait == CTL_TUBE_NO_WORKERS && is_long ? &check_tube_without_workers
-                                                      : NULL;
-}
-
-static void judge_tubes(struct visit v, const struct doctor_check *check)
+static void judge_tubes(struct visit v, enum alarm alarm, const struct doctor_check *check)
 {
     const struct ctl_tubes *tubes = &v.facts->tubes;
     char name[CB_TUBE_NAME_MAX + 1];
@@ -292,7 +282,7 @@ static void judge_tubes(struct visit v, const struct doctor_check *check)
     v.least = v.facts->warns_of_tubes ? DOCTOR_WARNING : DOCTOR_NOTE;
     for (size_t i = 0, n = 0; i < tubes->n && n < TUBE_FINDINGS_MAX; i++) {
         const struct wire_tube_row *t = &tubes->rows[i];
-        if (check_of_tube(t) == check) {
+        if (diagnose(t).alarm == alarm) {
             struct cb_buf facts = CB_BUF_NULL;
             (void)snprintf(name, sizeof(name), "%.*s", CTL_TEXT(t->name));
             ctl_diagnosis_facts(&facts, t);
@@ -300,6 +290,17 @@ static void judge_tubes(struct visit v, const struct doctor_check *check)
             cb_buf_fini(&facts);
             n++;
         }
+    }
+}
+
+static void judge_schedules(const struct visit *v)
+{
+    const struct ctl_schedule *s = NULL;
+    uint32_t n = ctl_schedules_count_blocked(&v->facts->schedules, &s);
+    if (n > 0) {
+        found(v, &check_schedule_blocked,
+              "the last run of the schedule %.*s was %s; such schedules: %" PRIu32,
+              CTL_TEXT(s->definition.name), cb_schedule_event_names[s->progress.last_event], n);
     }
 }
 
@@ -603,9 +604,11 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
         judge_policies(&v);
         judge_blocked_groups(&v);
         judge_missing_groups(&v);
-        judge_tubes(v, &check_tube_full);
-        judge_tubes(v, &check_tube_looping);
-        judge_tubes(v, &check_tube_without_workers);
+        judge_schedules(&v);
+        judge_tubes(v, ALARM_FULL, &check_tube_full);
+        judge_tubes(v, ALARM_LOOPING, &check_tube_looping);
+        judge_tubes(v, ALARM_NO_WORKERS, &check_tube_without_workers);
+        judge_tubes(v, ALARM_STOPPED, &check_tube_stopped);
         if (f->warns_of_tubes && !f->tubes.tracks_flow) {
             found(&v, &check_tubes_unchecked, "the leader did not report the state of the tubes");
         }

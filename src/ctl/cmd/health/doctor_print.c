@@ -4,6 +4,8 @@
 #include <jansson.h>
 #include <time.h>
 
+#include "ctl/cli/cli_table.h"
+#include "ctl/cli/cli_wrap.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_diagnosis.h"
 
@@ -66,8 +68,10 @@ static void print_proxy(FILE *out, const struct wire_proxy *p)
 static size_t print_tubes(FILE *out, const struct ctl_tubes *tubes)
 {
     size_t n = 0;
+    bool lists_origins = ctl_tubes_lists_origins(tubes);
     for (size_t i = 0; i < tubes->n; i++) {
-        if (ctl_diagnose(&tubes->rows[i]).concern == CTL_TROUBLE && n++ < TUBES_LISTED) {
+        if (ctl_tube_listed_concern(&tubes->rows[i], lists_origins) == CONCERN_TROUBLE &&
+            n++ < TUBES_LISTED) {
             struct cb_buf label = CB_BUF_NULL;
             ctl_diagnosis_label(&label, &tubes->rows[i]);
             fprintf(out, "tube %.*s: %.*s\n", CTL_TEXT(tubes->rows[i].name),
@@ -94,13 +98,18 @@ void doctor_print_text(const struct doctor_facts *f, const struct doctor_report 
     size_t n_tubes = print_tubes(out, &f->tubes);
     for (size_t i = 0; i < r->n; i++) {
         const struct doctor_finding *x = &r->findings[i];
-        struct cb_span fix = cb_buf_span(&x->fix);
-        fprintf(out, "\n%s: %s: %s\n  why: %s\n  fix: %.*s\n", severities[x->severity], x->subject,
-                x->seen, x->check->why, (int)fix.len, (const char *)fix.ptr);
+        struct cb_buf fix = CB_BUF_NULL;
+        /* Only a tube's advice is sure to end with its command. */
+        cli_wrap(&fix, "  fix: ", cb_buf_span(&x->fix),
+                 x->check->fix == NULL ? cli_table_terminal_width(out) : 0);
+        fprintf(out, "\n%s: %s: %s\n  why: %s\n%.*s", severities[x->severity], x->subject, x->seen,
+                x->check->why, CTL_TEXT(cb_buf_span(&fix)));
+        cb_buf_fini(&fix);
         fprintf(out, "  see: %s\n", x->check->see);
     }
     if (n_tubes > 0) {
-        fprintf(out, "\nTubes in trouble: %zu; see 'coolbeans tubes --sort trouble'.\n", n_tubes);
+        fprintf(out, "\nTubes in trouble: %zu; see:\n  coolbeans tubes --sort trouble%s\n", n_tubes,
+                ctl_text_target_flags());
     } else if (r->n == 0) {
         fputs("\nNo problems were found.\n", out);
     }

@@ -4,6 +4,7 @@
 
 #include "common/base/cb_math.h"
 #include "ctl/cli/cli_table.h"
+#include "ctl/cli/cli_wrap.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/cmd/jobs/finished.h"
@@ -27,23 +28,35 @@ struct list_options {
 
 #define TUBES_EXPLAINED 10
 
-static void explain_trouble(struct cb_buf *out, const struct ctl_tubes *t)
+static void explain_tube(struct cb_buf *out, const struct wire_tube_row *t, size_t width)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    cb_buf_printf(out, "\ntube %.*s: ", CTL_TEXT(t->name));
+    ctl_diagnosis_label(out, t);
+    cb_buf_append_str(out, "\n");
+    ctl_diagnosis_facts(&text, t);
+    cli_wrap(out, "  ", cb_buf_span(&text), width);
+    cb_buf_clear(&text);
+    ctl_diagnosis_advice(&text, t);
+    cli_wrap(out, "  ", cb_buf_span(&text), width);
+    cb_buf_fini(&text);
+}
+
+static void explain_trouble(struct cb_buf *out, const struct ctl_tubes *t, size_t width)
 {
     size_t n = 0;
+    bool lists_origins = ctl_tubes_lists_origins(t);
     for (size_t i = 0; i < t->n; i++) {
-        if (ctl_diagnose(&t->rows[i]).concern == CTL_TROUBLE && n++ < TUBES_EXPLAINED) {
-            cb_buf_printf(out, "\ntube %.*s: ", CTL_TEXT(t->rows[i].name));
-            ctl_diagnosis_label(out, &t->rows[i]);
-            cb_buf_append_str(out, "\n  ");
-            ctl_diagnosis_facts(out, &t->rows[i]);
-            cb_buf_append_str(out, "\n  ");
-            ctl_diagnosis_advice(out, &t->rows[i]);
-            cb_buf_append_str(out, "\n");
+        if (ctl_tube_listed_concern(&t->rows[i], lists_origins) == CONCERN_TROUBLE &&
+            n++ < TUBES_EXPLAINED) {
+            explain_tube(out, &t->rows[i], width);
         }
     }
     if (n > TUBES_EXPLAINED) {
         cb_buf_printf(
-            out, "\n%zu tubes are in trouble; 'coolbeans policy show TUBE' explains each.\n", n);
+            out,
+            "\n%zu tubes are in trouble. To explain one, run:\n  coolbeans policy show TUBE%s\n", n,
+            ctl_text_target_flags());
     }
 }
 
@@ -58,7 +71,7 @@ static void print_states(struct cb_buf *out, const struct ctl_tubes *tubes)
         cb_buf_append_str(&table.rows, "\n");
     }
     cli_table_flush(&table, out);
-    explain_trouble(out, tubes);
+    explain_trouble(out, tubes, cli_table_terminal_width(stdout));
 }
 
 static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
@@ -83,15 +96,20 @@ static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
     cli_table_flush(&table, out);
 }
 
-/* A tube whose other groups are running is not throttled, so its row looks healthy. */
-static void note_blocked_groups(struct cli *cli, const struct ctl_tubes *tubes)
+/* The columns for scripts lack the state, and a tube whose other groups are running looks healthy. */
+static void explain_on_stderr(struct cli *cli, const struct ctl_tubes *tubes)
 {
     const struct wire_tube_row *t = ctl_tubes_longest_blocked(tubes);
-    if (t != NULL && !cli->json && !isatty(STDOUT_FILENO)) {
-        cli_flush(cli);
-        fprintf(stderr, "A group has been blocked for %s; see: coolbeans policy show '%.*s'\n",
-                ctl_text_time(t->groups.blocked_ms).text, CTL_TEXT(t->name));
+    struct cb_buf text = CB_BUF_NULL;
+    if (t != NULL) {
+        cb_buf_printf(
+            &text, "A group has been blocked for %s; see: coolbeans policy show '%.*s'%s\n",
+            ctl_text_time(t->groups.blocked_ms).text, CTL_TEXT(t->name), ctl_text_target_flags());
     }
+    explain_trouble(&text, tubes, cli_table_terminal_width(stderr));
+    cli_flush(cli);
+    fprintf(stderr, "%.*s", CTL_TEXT(cb_buf_span(&text)));
+    cb_buf_fini(&text);
 }
 
 static void append_duration(struct cb_buf *row, uint64_t us)
@@ -161,7 +179,9 @@ static enum cli_exit run_tubes(struct cli *cli)
          : o->activity           ? print_activity
          : isatty(STDOUT_FILENO) ? print_states
                                  : print_tubes)(&cli->out, &tubes);
-        note_blocked_groups(cli, &tubes);
+        if (!cli->json && !isatty(STDOUT_FILENO)) {
+            explain_on_stderr(cli, &tubes);
+        }
     }
     ctl_tubes_fini(&tubes);
     return ok ? CLI_DONE : CLI_FAILED;
@@ -184,7 +204,8 @@ const struct cli_command cmd_tubes = {
     .summary = "list tubes and their job counts",
     .description = "Lists all tubes, or those with TEXT in their name. OLDEST is the age of the "
                    "oldest ready job, without its delay. On a terminal, STATE shows why jobs wait. "
-                   "In a pipe, THROTTLED names the policy key that holds "
+                   "In a pipe, the explanations go to standard error, and THROTTLED names the "
+                   "policy key that holds "
                    "its jobs back. FAILED counts buried jobs and dead letters, and RETRYING the "
                    "jobs that are delayed after a failed attempt.",
     .examples = "coolbeans tubes --sort failed\n"

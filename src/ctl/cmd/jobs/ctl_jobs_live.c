@@ -73,7 +73,7 @@ static void append_for_terminal(struct cb_buf *row, const struct movement *move)
 {
     const struct wire_tube_row *t = move->tube;
     const struct ctl_time oldest = ctl_text_time(t->oldest_ready_ms);
-    int64_t growth = ctl_diagnose(t).state == CTL_TUBE_BEHIND ? ctl_diagnosis_growth(t) : 0;
+    int64_t growth = diagnose(t).state == TUBE_BEHIND ? diagnosis_growth(t) : 0;
     cb_buf_printf(row, "%.*s\t%" PRIu64 "\t%" PRIu64 "\t%s\t%.1f\t%.1f\t", CTL_TEXT(t->name),
                   t->ready, t->reserved, t->ready > 0 ? oldest.text : "-", move->puts,
                   move->deletes);
@@ -81,7 +81,7 @@ static void append_for_terminal(struct cb_buf *row, const struct movement *move)
     if (growth > 0) {
         cb_buf_printf(row, ", +%" PRId64 "/min", growth);
     } else if (growth < 0) {
-        cb_buf_printf(row, ", %s left", ctl_text_time(ctl_diagnosis_drain_ms(t)).text);
+        cb_buf_printf(row, ", %s left", ctl_text_time(diagnosis_drain_ms(t)).text);
     }
     cb_buf_append_str(row, "\n");
 }

@@ -35,15 +35,19 @@ static void add_row(void *rows, const struct wire_worker_row *w)
                       ctl_text_time(w->jobs[i].running_ms).text);
     }
     append_rest(rows, w->reserved, w->n_jobs);
-    cb_buf_append_str(rows, "\n");
+    if (w->is_counted) {
+        cb_buf_printf(rows, "\t%" PRIu64 "\t%" PRIu64 "\n", w->runs, w->failures);
+    } else {
+        cb_buf_append_str(rows, "\t-\t-\n");
+    }
 }
 
 static bool print_table(struct cli *cli, struct ctl_queue *q, const char *tube)
 {
-    struct cli_table table = {.align = "<"};
+    struct cli_table table = {.align = "<<<<<<>"};
     struct ctl_workers all = {
         .tube = tube, .limit = UINT64_MAX, .visit = add_row, .data = &table.rows};
-    cb_buf_append_str(&table.rows, "CLIENT\tHOST\tPROXY\tSTATE\tTUBES\tJOBS\n");
+    cb_buf_append_str(&table.rows, "CLIENT\tHOST\tPROXY\tSTATE\tTUBES\tJOBS\tRUNS\tFAILED\n");
     if (!ctl_queue_workers(q, &all)) {
         cb_buf_fini(&table.rows);
         return false;
@@ -83,7 +87,8 @@ const struct cli_command cmd_workers = {
     .most = 1,
     .summary = "list workers with their tubes and current jobs",
     .description = "Lists the connections that have reserved a job or waited for one, or only "
-                   "those that watch TUBE or have lately served it.",
+                   "those that watch TUBE or have lately served it. RUNS and FAILED count the runs "
+                   "of the connection in all tubes.",
     .examples = "coolbeans workers emails",
     .effect = CLI_READS,
     .scope = CLI_SCOPED,

@@ -84,7 +84,7 @@ bool finished_list(struct cli *cli,
     if (ok && l->query.tube[0] != '\0' && coverage->kept_ms == 0 && coverage->is_recording) {
         cb_buf_printf(&cli->error,
                       "%s has no history; to start one, run: coolbeans policy set '%s' keep=24h%s",
-                      l->query.tube, l->query.tube, ctl_text_namespace_flag());
+                      l->query.tube, l->query.tube, ctl_text_target_flags());
         ok = false;
     }
     if (ok && cli->json) {

@@ -3,6 +3,7 @@
 
 #include "common/base/cb_math.h"
 #include "ctl/cli/cli_table.h"
+#include "ctl/cli/cli_wrap.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_advice.h"
 #include "ctl/client/ctl_policy_text.h"
@@ -138,7 +139,7 @@ static void print_line(struct cb_buf *out,
     struct cb_buf text = CB_BUF_NULL;
     describe(&text, t);
     if (cb_buf_len(&text) > 0) {
-        cb_buf_printf(out, "%s: %.*s\n", title, CTL_TEXT(cb_buf_span(&text)));
+        cli_wrap(out, title, cb_buf_span(&text), cli_table_terminal_width(stdout));
     }
     cb_buf_fini(&text);
 }
@@ -149,9 +150,9 @@ static void print_state(struct cb_buf *out, const struct wire_tube_row *t)
                   "\nJobs: %" PRIu64 " ready, %" PRIu64 " reserved, %" PRIu64 " delayed, %" PRIu64
                   " buried.\n",
                   t->ready, t->reserved, t->delayed, t->buried);
-    print_line(out, "State", ctl_diagnosis_label, t);
-    print_line(out, "Why", ctl_diagnosis_facts, t);
-    print_line(out, "Next", ctl_diagnosis_advice, t);
+    print_line(out, "State: ", ctl_diagnosis_label, t);
+    print_line(out, "Why: ", ctl_diagnosis_facts, t);
+    print_line(out, "Next: ", ctl_diagnosis_advice_in_policy, t);
 }
 
 static void print_keys(struct cb_buf *out, const struct ctl_policies *all, struct cb_span tube)

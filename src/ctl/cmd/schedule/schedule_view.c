@@ -1,6 +1,8 @@
 /* The commands that read schedules: list, show and export. */
 #include <inttypes.h>
+#include <unistd.h>
 
+#include "common/sys/cb_clock.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/schedule/schedule_text.h"
@@ -31,8 +33,25 @@ static const char *text_of(const json_t *object, const char *key)
     return text != NULL ? text : "-";
 }
 
-static void append_row(struct cb_buf *out, const struct cb_schedule *s, const json_t *object)
+/* A date would be cut off on a terminal of 80 columns. */
+static void append_time(struct cb_buf *out, const char *date, int64_t at_s)
 {
+    int64_t left_s = at_s - (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S);
+    if (at_s == 0 || !isatty(STDOUT_FILENO)) {
+        cb_buf_printf(out, "\t%s", date);
+    } else if (left_s >= 0) {
+        cb_buf_printf(out, "\tin %s", ctl_text_time((uint64_t)left_s * 1000).text);
+    } else {
+        cb_buf_printf(out, "\t%s ago", ctl_text_time((uint64_t)-left_s * 1000).text);
+    }
+}
+
+static void append_row(struct cb_buf *out,
+                       const struct ctl_schedule *row,
+                       const json_t *object,
+                       struct zone_files *zones)
+{
+    const struct cb_schedule *s = &row->definition;
     const char *next = json_string_value(json_array_get(json_object_get(object, "next"), 0));
     cb_buf_printf(out, "%.*s\t%.*s\t", CTL_TEXT(s->name), CTL_TEXT(s->tube));
     if (s->every_s != 0) {
@@ -41,9 +60,11 @@ static void append_row(struct cb_buf *out, const struct cb_schedule *s, const js
         ctl_text_escape(out, s->cron, SIZE_MAX);
         cb_buf_printf(out, " %s", text_of(object, "zone"));
     }
-    cb_buf_printf(out, "\t%s\t%s\t%s\t%s\n", text_of(object, "last_due"),
-                  text_of(object, "last_event"), next != NULL ? next : "paused",
-                  text_of(object, "last_job_state"));
+    append_time(out, text_of(object, "last_due"), row->progress.last_due_s);
+    cb_buf_printf(out, "\t%s", text_of(object, "last_event"));
+    append_time(out, next != NULL ? next : "paused",
+                next != NULL ? ctl_schedule_next_s(row, zones) : 0);
+    cb_buf_printf(out, "\t%s\n", text_of(object, "last_job_state"));
 }
 
 static enum cli_exit run_list(struct cli *cli)
@@ -67,7 +88,7 @@ static enum cli_exit run_list(struct cli *cli)
                           ? "NAME\tTUBE\tWHEN\tLAST\tRESULT\tNEXT\tLAST-JOB\n"
                           : "There are no schedules; see 'coolbeans schedule set --help'.\n");
     for (uint32_t i = 0; i < v->all.n; i++) {
-        append_row(&table.rows, &v->all.rows[i].definition, json_array_get(list, i));
+        append_row(&table.rows, &v->all.rows[i], json_array_get(list, i), &v->zones);
     }
     cli_table_flush(&table, &cli->out);
     json_decref(list);
@@ -77,7 +98,8 @@ static enum cli_exit run_list(struct cli *cli)
 const struct cli_command cmd_schedule_list = {
     .name = "schedule list",
     .summary = "list the schedules with their last and next run",
-    .description = "Lists the schedules. Times are in each schedule's zone. RESULT is whether the "
+    .description = "Lists the schedules. Times are relative on a terminal, and otherwise in each "
+                   "schedule's zone. RESULT is whether the "
                    "last run put a job, and LAST-JOB is the state of the latest job.",
     .examples = "coolbeans schedule list",
     .effect = CLI_READS,

@@ -2,8 +2,6 @@
 
 /* A rate over a shorter time would mostly be chance. */
 #define WINDOW_MIN_NS (10 * CB_NS_PER_S)
-/* A limit or a worker counts for this long, so that a poll's interval makes no difference. */
-#define RECENT_S 30
 /* After an outage, workers get this long to connect again. */
 #define RECONNECT_NS (15 * CB_NS_PER_S)
 
@@ -59,15 +57,25 @@ static void attach(struct jsm_activity *a, struct jsm_tube *t)
     cb_list_push_back(&t->machine->activities->live, &a->link);
 }
 
+void jsm_activities_load_done(struct jsm *m)
+{
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        m->tubes[i]->created_s = 0;
+    }
+}
+
 void jsm_activity_tube_begins(struct jsm_tube *t)
 {
     struct jsm_activities *all = t->machine->activities;
+    t->created_s = (uint32_t)(t->machine->now_ns / CB_NS_PER_S);
     if (all->n_live < JSM_ACTIVITY_TUBES_MAX) {
         struct jsm_activity *a = cb_map_remove(&all->ended_by_name, cb_hash(t->name, t->name_len));
         if (a != NULL) {
             cb_list_remove(&a->link);
             attach(a, t);
             t->last_run_ns = a->ended_run_ns;
+            t->created_s = a->created_s;
+            t->limited_change = a->ended_change;
         }
     }
 }
@@ -82,6 +90,8 @@ void jsm_activity_tube_ends(struct jsm_tube *t)
     t->activity = NULL;
     all->n_live--;
     a->ended_run_ns = t->last_run_ns;
+    a->created_s = t->created_s;
+    a->ended_change = t->limited_change;
     a->name_hash = cb_hash(t->name, t->name_len);
     forget_ended(t->machine, a->name_hash);
     cb_list_remove(&a->link);
@@ -113,7 +123,7 @@ static void start_measuring(struct jsm_tube *t)
     a->name_len = t->name_len;
     memcpy(a->name, t->name, t->name_len);
     a->current = a->previous = empty;
-    a->since_ns = m->now_ns;
+    jsm_progress_init(&a->progress, m->now_ns);
     a->until_ns = m->now_ns + JSM_ACTIVITY_PERIOD_NS;
     attach(a, t);
 }
@@ -160,16 +170,64 @@ static struct jsm_slice *current_slice(const struct jsm_tube *t)
     uint32_t now_s = (uint32_t)(t->machine->now_ns / CB_NS_PER_S);
     struct jsm_slice *s = &t->activity->slices[now_s / JSM_SLICE_S % JSM_SLICES];
     if (now_s - s->first_s >= JSM_SLICE_S) {
-        *s = (struct jsm_slice){.first_s = now_s, .ready = (uint32_t)t->n_ready};
+        *s = (struct jsm_slice){
+            .first_s = now_s, .ready = (uint32_t)t->n_ready, .level = jsm_activity_level(t)};
     }
     return s;
+}
+
+static uint32_t share_of(uint32_t count, uint64_t inside_s)
+{
+    return (uint32_t)((count * inside_s + JSM_SLICE_S / 2) / JSM_SLICE_S);
+}
+
+/* The oldest slice counts with the share that is still inside the minute. */
+static struct jsm_minute_view view_minute(const struct jsm_activity *a, uint32_t now_s)
+{
+    struct jsm_minute_view v = {0};
+    for (const struct jsm_slice *s = a->slices; s < a->slices + JSM_SLICES; s++) {
+        uint32_t age_s = now_s - s->first_s;
+        uint64_t inside_s =
+            cb_min(cb_excess(60 + JSM_SLICE_S - s->first_s % JSM_SLICE_S, age_s + 1), JSM_SLICE_S);
+        v.runs += share_of(s->runs, inside_s);
+        v.failures += share_of(s->failures, inside_s);
+        v.postponed += share_of(s->postponed, inside_s);
+        v.expired += share_of(s->expired, inside_s);
+        v.max_pri = (uint32_t)cb_max(v.max_pri, inside_s > 0 ? s->max_pri : 0);
+        if (s->runs > 0 && age_s < 60 && age_s > v.earlier_s) {
+            v.earlier_s = age_s;
+            v.earlier_ready = s->ready;
+            v.earlier_level = s->level;
+        }
+    }
+    return v;
+}
+
+/* The window begins with the first run, although a backlog or an expiry may be measured earlier. */
+static struct jsm_period *period_of_run(struct jsm_tube *t)
+{
+    struct jsm_period *p = current_period(t);
+    if (p != NULL && t->activity->since_ns == 0) {
+        t->activity->since_ns = t->machine->now_ns;
+    }
+    return p;
+}
+
+void jsm_activity_sample(struct jsm_tube *t, uint32_t arrived)
+{
+    bool is_due = t->activity != NULL ? t->machine->now_ns >= t->activity->progress.next_sample_ns
+                                      : t->n_ready >= (uint64_t)t->n_dead_letters + JSM_MANY_JOBS;
+    if (is_due && current_period(t) != NULL) {
+        jsm_progress_sample(&t->activity->progress, t->machine->now_ns,
+                            jsm_activity_level(t) - arrived);
+    }
 }
 
 static void add_duration(struct jsm_tube *t, enum jsm_duration kind, uint64_t ns)
 {
     struct jsm_times *times = &t->machine->activities->times;
     size_t bucket = histogram_add(kind == JSM_WAITED ? &times->wait : &times->run, ns);
-    struct jsm_period *p = current_period(t);
+    struct jsm_period *p = period_of_run(t);
     if (p != NULL) {
         struct jsm_durations *d = &p->of[kind];
         d->counts[bucket]++;
@@ -231,6 +289,7 @@ void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns)
         a->worker_session = j->holder->session->id;
         a->worker_conn = j->holder->number;
     }
+    jsm_progress_excuse_worker(j, true);
 }
 
 /* The deadline tells when it was reserved or last touched, so a job needs no further stamp. */
@@ -247,7 +306,10 @@ void jsm_activity_touch(struct jsm_job *j)
 
 void jsm_activity_run_ends(const struct jsm_job *j)
 {
-    add_duration(j->tube, JSM_RAN, jsm_activity_running_ns(j));
+    uint64_t run_ns = jsm_activity_running_ns(j);
+    add_duration(j->tube, JSM_RAN, run_ns);
+    j->holder->n_runs++;
+    jsm_progress_excuse_worker(j, false);
     /* A worker is active until its run ends, however long ago that began. */
     j->holder->served[0] =
         j->holder->served[0] >> 32 << 32 | (uint32_t)(j->tube->machine->now_ns / CB_NS_PER_S);
@@ -256,12 +318,14 @@ void jsm_activity_run_ends(const struct jsm_job *j)
         struct jsm_slice *s = current_slice(j->tube);
         s->runs++;
         s->max_pri = (uint32_t)cb_max(s->max_pri, j->pri);
+        j->tube->activity->progress.last_run_job = j->id;
+        j->tube->activity->progress.last_run_ns = run_ns;
     }
 }
 
 static void add_failure(struct jsm_tube *t)
 {
-    struct jsm_period *p = current_period(t);
+    struct jsm_period *p = period_of_run(t);
     t->machine->activities->failures++;
     if (p != NULL) {
         p->failures++;
@@ -269,18 +333,50 @@ static void add_failure(struct jsm_tube *t)
     }
 }
 
-void jsm_activity_job_returns(const struct jsm_job *j, bool has_failed)
+void jsm_activity_job_returns(const struct jsm_job *j, uint32_t cause)
 {
+    bool has_failed = cause != 0;
     if (has_failed) {
         add_failure(j->tube);
+        j->holder->n_failures++;
+    }
+    if (period_of_run(j->tube) == NULL) {
+        return;
     }
     struct jsm_activity *a = j->tube->activity;
+    if (has_failed) {
+        uint32_t now_s = (uint32_t)(j->tube->machine->now_ns / CB_NS_PER_S);
+        jsm_progress_run_fails(j, cause, view_minute(a, now_s).failures - 1);
+    } else {
+        current_slice(j->tube)->postponed++;
+    }
+    if (cause != CB_FAILURE_TTR && cause != CB_FAILURE_DISCONNECT) {
+        jsm_progress_learn_run(&a->progress, jsm_activity_running_ns(j));
+    }
     /* Releases with a delay are how workers wait for something, so they make no loop. */
     uint64_t waits = j->delay > 0 ? j->releases : 0;
-    if (a != NULL && has_failed && j->reserves >= JSM_LOOP_RESERVES - 1 + waits) {
+    if (has_failed && j->reserves >= JSM_LOOP_RESERVES - 1 + waits) {
         a->repeated_job = j->id;
-    } else if (a != NULL && a->repeated_job == j->id) {
+    } else if (a->repeated_job == j->id) {
         a->repeated_job = 0;
+    }
+}
+
+void jsm_activity_job_finishes(const struct jsm_job *j)
+{
+    const struct jsm_tube *t = j->tube;
+    if (t->activity != NULL && j->reserves > 0) {
+        struct jsm_progress *p = &t->activity->progress;
+        jsm_progress_job_finishes(p, t->machine->now_ns,
+                                  p->last_run_job == j->id && t->last_run_ns == t->machine->now_ns);
+    }
+}
+
+void jsm_activity_job_expires(struct jsm_tube *t)
+{
+    if (current_period(t) != NULL) {
+        current_slice(t)->expired++;
+        jsm_progress_job_expires(&t->activity->progress, t->machine->now_ns);
     }
 }
 
@@ -321,25 +417,6 @@ static void estimate(const struct jsm_durations *a,
     }
 }
 
-/* The oldest slice counts with the share that is still inside the minute. */
-static struct jsm_minute_view view_minute(const struct jsm_activity *a, uint32_t now_s)
-{
-    struct jsm_minute_view v = {0};
-    for (const struct jsm_slice *s = a->slices; s < a->slices + JSM_SLICES; s++) {
-        uint32_t age_s = now_s - s->first_s;
-        uint64_t inside_s =
-            cb_min(cb_excess(60 + JSM_SLICE_S - s->first_s % JSM_SLICE_S, age_s + 1), JSM_SLICE_S);
-        v.runs += (uint32_t)((s->runs * inside_s + JSM_SLICE_S / 2) / JSM_SLICE_S);
-        v.failures += (uint32_t)((s->failures * inside_s + JSM_SLICE_S / 2) / JSM_SLICE_S);
-        v.max_pri = (uint32_t)cb_max(v.max_pri, inside_s > 0 ? s->max_pri : 0);
-        if (s->runs > 0 && age_s < 60 && age_s > v.earlier_s) {
-            v.earlier_s = age_s;
-            v.earlier_ready = s->ready;
-        }
-    }
-    return v;
-}
-
 static void view(const struct jsm_activity *a, uint64_t now_ns, struct jsm_activity_view *out)
 {
     *out = (struct jsm_activity_view){0};
@@ -350,14 +427,20 @@ static void view(const struct jsm_activity *a, uint64_t now_ns, struct jsm_activ
     uint64_t runs = count_of(&a->current.of[JSM_RAN]);
     out->total_runs = a->earlier_runs + runs;
     out->total_failures = a->earlier_failures + a->current.failures;
+    out->is_measured = true;
+    jsm_progress_view(a, now_ns, &out->progress);
     if (ended >= 2) {
         return;
     }
     const struct jsm_period *previous = ended == 0 ? &a->previous : &empty;
     uint64_t start_ns = cb_excess(a->until_ns, (2 - ended) * JSM_ACTIVITY_PERIOD_NS);
-    out->window_ns = cb_max(now_ns - cb_max(start_ns, a->since_ns), WINDOW_MIN_NS);
     out->runs = runs + count_of(&previous->of[JSM_RAN]);
     out->failures = a->current.failures + previous->failures;
+    if (out->runs + out->failures + count_of(&a->current.of[JSM_WAITED]) +
+            count_of(&previous->of[JSM_WAITED]) >
+        0) {
+        out->window_ns = cb_max(now_ns - cb_max(start_ns, a->since_ns), WINDOW_MIN_NS);
+    }
     out->minute = view_minute(a, (uint32_t)(now_ns / CB_NS_PER_S));
     for (size_t kind = 0; kind < JSM_DURATION_END; kind++) {
         estimate(&a->current.of[kind], &previous->of[kind], out->percentiles_ns[kind]);
@@ -373,14 +456,6 @@ void jsm_read_activity(const struct jsm *m,
     view(m->tubes[place]->activity, m->now_ns + elapsed_ns, out);
 }
 
-static bool is_worker_active(const struct jsm *m, const struct jsm_activity *a, uint64_t now_ns)
-{
-    const struct jsm_session *s = a != NULL ? jsm_session_get(m, a->worker_session) : NULL;
-    const struct jsm_conn *c = s != NULL ? jsm_conn_get(s, a->worker_conn) : NULL;
-    return c != NULL &&
-           (c->held.len > 0 || (uint32_t)(now_ns / CB_NS_PER_S - c->served[0]) < RECENT_S);
-}
-
 struct jsm_flow_view jsm_read_flow(const struct jsm *m, uint32_t place, uint64_t elapsed_ns)
 {
     CB_ASSERT(place < m->n_tubes);
@@ -394,9 +469,10 @@ struct jsm_flow_view jsm_read_flow(const struct jsm *m, uint32_t place, uint64_t
         .open_ns = led_ns < RECONNECT_NS ? cb_min(open_ns, led_ns) : open_ns,
         .quiet_ns = t->last_run_ns != 0 ? now_ns - t->last_run_ns : unseen_ns,
         .refused_ns = t->last_refusal_ns != 0 ? now_ns - t->last_refusal_ns : JSM_NEVER,
+        .led_ns = led_ns < RECONNECT_NS ? led_ns : JSM_NEVER,
         .repeated_job = t->activity != NULL ? t->activity->repeated_job : 0,
-        .recent_throttle = open_ns < RECENT_S * CB_NS_PER_S ? t->last_throttle : 0,
-        .is_worker_active = t->n_ready > 0 && is_worker_active(m, t->activity, now_ns),
+        .recent_throttle = open_ns < JSM_RECENT_S * CB_NS_PER_S ? t->last_throttle : 0,
+        .is_worker_active = t->n_ready > 0 && jsm_activity_active_worker(t, now_ns) != NULL,
     };
 }
 
@@ -412,10 +488,20 @@ void jsm_list_recent_tubes(const struct jsm *m,
         struct jsm_activity_view figures;
         view(a, m->now_ns + elapsed_ns, &figures);
         /* At the limit of measured tubes, one can exist without its figures. */
-        if (figures.runs > 0 && jsm_tube_find(m, name) == NULL) {
+        bool is_recent = figures.runs > 0 || figures.progress.expired_jobs > 0 ||
+                         figures.progress.failed_jobs >= JSM_MANY_JOBS;
+        if (is_recent && jsm_tube_find(m, name) == NULL) {
             visit(data, name, &figures);
         }
     }
+}
+
+uint32_t jsm_read_tube_age_s(const struct jsm *m, uint32_t place, uint64_t elapsed_ns)
+{
+    CB_ASSERT(place < m->n_tubes);
+    uint32_t created_s = m->tubes[place]->created_s;
+    return created_s != 0 ? (uint32_t)((m->now_ns + elapsed_ns) / CB_NS_PER_S) - created_s
+                          : UINT32_MAX;
 }
 
 uint64_t jsm_read_failure_count(const struct jsm *m)

@@ -19,24 +19,64 @@ struct jsm_period {
     uint64_t failures;
 };
 
+/* A limit or a worker counts for this long, so that a poll's interval makes no difference. */
+#define JSM_RECENT_S 30
 #define JSM_SLICE_S 10
 #define JSM_SLICES (60 / JSM_SLICE_S + 1)
 
 /* A part of the last minute. */
 struct jsm_slice {
     uint32_t first_s, ready; /* the time of its first event, and the ready jobs then */
-    uint32_t runs, failures, max_pri;
+    uint32_t level;          /* and jsm_activity_level */
+    uint32_t runs, failures, postponed, expired, max_pri;
+};
+
+/* Events of one kind, between which too few jobs have finished. */
+struct jsm_series {
+    uint32_t count, last_s;
+    uint32_t interval_s; /* a moving average */
+};
+
+struct jsm_sample {
+    uint32_t at_s, level;
+};
+
+/* The members that end in `_s` are times of the cluster clock. */
+struct jsm_progress {
+    uint64_t last_run_job, last_run_ns; /* the run that ended last, and its duration */
+    uint32_t known_runs;                /* that finished their job; it stops rising at a limit */
+    uint32_t generation_s, generation_runs, longest_ms, earlier_longest_ms;
+    uint32_t finished_s, failing_s, growing_s;
+    uint32_t last_cause, expiry_credit;
+    struct jsm_series failures, expiries;
+    uint64_t next_sample_ns;
+    struct jsm_sample samples[JSM_SLICES]; /* a ring */
+};
+
+enum jsm_group_flow {
+    JSM_GROUP_OPEN,
+    JSM_GROUP_IN_ORDER, /* its jobs wait for a running one */
+    JSM_GROUP_CLOSED,   /* by its gate, or by an ordered job that is delayed or buried */
+};
+
+/* How a group is counted in its tube's sums. */
+struct jsm_group_count {
+    uint32_t ready, limited_until_s;
+    uint8_t flow;
+    bool is_limited;
 };
 
 struct jsm_activity {
     uint64_t until_ns; /* the end of `current` */
     struct jsm_period current, previous;
-    uint64_t since_ns;
+    uint64_t since_ns; /* of its first run; 0: none */
+    struct jsm_progress progress;
     uint64_t earlier_runs, earlier_failures; /* before `current` */
     struct jsm_slice slices[JSM_SLICES];     /* a ring */
     uint64_t worker_session, worker_conn;    /* of the last run */
     uint64_t repeated_job;
-    uint64_t ended_run_ns; /* the `last_run_ns` of the tube that has ended */
+    uint64_t ended_run_ns;            /* the `last_run_ns` of the tube that has ended */
+    uint32_t created_s, ended_change; /* and its `created_s` and `limited_change` */
     struct cb_list link;
     struct jsm_tube *tube; /* while it is live */
     uint64_t name_hash;    /* after that */
@@ -60,6 +100,7 @@ void jsm_activities_init(struct jsm *m);
 void jsm_activities_fini(struct jsm *m);
 /* `gap_ns` is the time since the previous entry. */
 void jsm_activity_entry_begins(struct jsm *m, bool is_resume, uint64_t gap_ns);
+void jsm_activities_load_done(struct jsm *m);
 void jsm_activity_tube_begins(struct jsm_tube *t);
 void jsm_activity_tube_ends(struct jsm_tube *t);
 /* `due_age_ns` is the job's age when it was first due. */
@@ -74,9 +115,54 @@ bool jsm_activity_has_error(const struct jsm_job *j);
 void jsm_activity_touch(struct jsm_job *j);
 void jsm_activity_run_ends(const struct jsm_job *j);
 uint64_t jsm_activity_running_ns(const struct jsm_job *j);
-void jsm_activity_job_returns(const struct jsm_job *j, bool has_failed);
+/* `cause` is an enum cb_cause, or 0 if the run has only postponed its job. */
+void jsm_activity_job_returns(const struct jsm_job *j, uint32_t cause);
+/* A client has deleted the job, which has no state any more. */
+void jsm_activity_job_finishes(const struct jsm_job *j);
+void jsm_activity_job_expires(struct jsm_tube *t);
+/* To be called before the tube's ready jobs change, or after `arrived` of them have come. */
+void jsm_activity_sample(struct jsm_tube *t, uint32_t arrived);
+/* To be called after any change of a group. */
+void jsm_activity_count_group(struct jsm_tube *t,
+                              struct jsm_group_count *g,
+                              uint32_t ready,
+                              enum jsm_group_flow flow);
 /* A framework has put a job whose body reports a failure. */
 void jsm_activity_add_reported_failure(struct jsm_tube *t, enum cb_condition condition);
+
+/* ---- between activity.c and activity_progress.c ---- */
+
+void jsm_progress_init(struct jsm_progress *p, uint64_t now_ns);
+/* Tells the other tubes of the job's worker that its run has begun or ended. */
+void jsm_progress_excuse_worker(const struct jsm_job *j, bool is_running);
+/* Takes only runs that their worker has ended. A hung run must not raise the limit. */
+void jsm_progress_learn_run(struct jsm_progress *p, uint64_t run_ns);
+void jsm_progress_run_fails(const struct jsm_job *j, uint32_t cause, uint32_t minute_failures);
+void jsm_progress_job_finishes(struct jsm_progress *p, uint64_t now_ns, bool ends_run);
+void jsm_progress_job_expires(struct jsm_progress *p, uint64_t now_ns);
+void jsm_progress_sample(struct jsm_progress *p, uint64_t now_ns, uint32_t level);
+void jsm_progress_view(const struct jsm_activity *a,
+                       uint64_t now_ns,
+                       struct jsm_progress_view *out);
+
+/* Returns the worker of the tube's last run if it holds a job or had one lately; otherwise NULL. */
+static inline const struct jsm_conn *jsm_activity_active_worker(const struct jsm_tube *t,
+                                                                uint64_t now_ns)
+{
+    const struct jsm_activity *a = t->activity;
+    const struct jsm_session *s = a != NULL ? jsm_session_get(t->machine, a->worker_session) : NULL;
+    const struct jsm_conn *c = s != NULL ? jsm_conn_get(s, a->worker_conn) : NULL;
+    bool is_active = c != NULL && (c->held.len > 0 ||
+                                   (uint32_t)(now_ns / CB_NS_PER_S - c->served[0]) < JSM_RECENT_S);
+    return is_active ? c : NULL;
+}
+
+/* Returns a number that changes as the backlog does. A group that closes or opens leaves it
+ * unchanged, so the jobs of a resumed tenant are no growth. */
+static inline uint32_t jsm_activity_level(const struct jsm_tube *t)
+{
+    return (uint32_t)t->n_ready - t->n_dead_letters - t->limited_change;
+}
 
 /* The tube had no job for a reserve until now. `throttle` is the limit that caused that, or 0. */
 static inline void jsm_activity_was_closed(struct jsm_tube *t, unsigned throttle)

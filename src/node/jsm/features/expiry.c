@@ -1,5 +1,6 @@
 #include "node/jsm/features/expiry.h"
 
+#include "node/jsm/features/activity.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/group.h"
 #include "node/jsm/features/policy.h"
@@ -140,6 +141,9 @@ void jsm_expire(struct jsm *m, uint64_t id)
         return;
     }
     jsm_policy_count(m, jsm_expire_of(j->tube), CB_ACTION_EXPIRED);
+    if (jsm_failure_origin(j).len == 0 && j->body_condition != CB_CONDITION_FAILED) {
+        jsm_activity_job_expires(j->tube);
+    }
     if (cb_policy_get(j->tube->policy, CB_POLICY_DEAD_LETTER) != NULL) {
         jsm_dead_letter(j, CB_FAILURE_EXPIRED);
     } else {

@@ -10,6 +10,7 @@
 #define CB_NODE_JSM_FEATURES_GROUP_H
 
 #include "common/base/cb_group.h"
+#include "node/jsm/features/activity.h"
 #include "node/jsm/features/extras.h"
 
 struct jsm_all_groups {
@@ -47,6 +48,7 @@ struct jsm_group {
     uint64_t offer_id; /* of its job that may run now, or 0 */
     struct cb_heap_node by_rank, by_offer, by_size, by_blocked, by_closed;
     uint32_t n_closed; /* its ready jobs while its gate is closed; otherwise 0 */
+    struct jsm_group_count count;
     uint32_t n_jobs, n_reserved;
     uint32_t n_held;            /* the reserved jobs, and those that wait for their worker */
     struct cb_heap ready;       /* jobs, by priority and id */

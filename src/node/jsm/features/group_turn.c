@@ -112,6 +112,20 @@ static void rank_closed(struct jsm_group *g)
     }
 }
 
+static enum jsm_group_flow flow_of(const struct jsm_group *g)
+{
+    if (g->gate != NULL && jsm_ask_is_closed(g->gate)) {
+        return JSM_GROUP_CLOSED;
+    }
+    if (!g->tube->groups->rules.is_ordered || g->offer_id != 0 || g->ready.len == 0) {
+        return JSM_GROUP_OPEN;
+    }
+    const struct jsm_job *first = jsm_group_first(g);
+    bool has_stopped = first != NULL && (first->stored_state == CB_STATE_DELAYED ||
+                                         first->stored_state == CB_STATE_BURIED);
+    return has_stopped ? JSM_GROUP_CLOSED : JSM_GROUP_IN_ORDER;
+}
+
 void jsm_group_rank(struct jsm_group *g)
 {
     struct jsm_groups *groups = g->tube->groups;
@@ -136,6 +150,7 @@ void jsm_group_rank(struct jsm_group *g)
         cb_heap_set(&groups->by_offer, &g->by_offer, offer != NULL);
     }
     rank_blocked(g);
+    jsm_activity_count_group(g->tube, &g->count, g->ready.len, flow_of(g));
     jsm_group_return_spared(g);
 }
 

@@ -71,6 +71,7 @@ void jsm_on_machine_destroyed(struct jsm *m)
 
 bool jsm_on_load_done(struct jsm *m)
 {
+    jsm_activities_load_done(m);
     jsm_groups_load_done(m);
     return jsm_windows_load_done(m) && jsm_namespaces_load_done(m) && jsm_schedules_load_done(m);
 }
@@ -359,6 +360,8 @@ void jsm_on_job_leaving(struct jsm_job *j)
     if (j->stored_state == CB_STATE_RESERVED) {
         jsm_activity_run_ends(j);
         jsm_throttle_may_end(j->tube);
+    } else if (j->stored_state == CB_STATE_READY) {
+        jsm_activity_sample(j->tube, 0);
     }
     jsm_expiry_remove(j);
     if (j->tube->policy != NULL && j->tube->waiters.len > 0) {
@@ -388,6 +391,9 @@ void jsm_on_job_entered(struct jsm_job *j, enum jsm_transition why)
         jsm_activity_was_closed(j->tube, 0);
     }
     jsm_failure_index(j);
+    if (j->stored_state == CB_STATE_READY && why != JSM_BY_LOAD) {
+        jsm_activity_sample(j->tube, j->indexed_condition != CB_CONDITION_FAILED);
+    }
     if (j->extras != NULL) {
         jsm_unique_rank(j);
         jsm_group_enter(j);
@@ -434,6 +440,9 @@ void jsm_on_job_moved(struct jsm_job *j, enum jsm_transition why, struct jsm_tub
 void jsm_on_job_deleted(struct jsm_job *j, enum jsm_transition why)
 {
     jsm_event_job_deleted(j, why);
+    if (why == JSM_BY_DELETE) {
+        jsm_activity_job_finishes(j);
+    }
     if (why == JSM_BY_CLEAR || why == JSM_BY_EXPIRE) {
         give_up_on(j);
     }
@@ -467,7 +476,8 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
         cause = CB_FAILURE_RELEASE;
     }
     if (cause != 0 || why == JSM_BY_RELEASE) {
-        jsm_activity_job_returns(j, cause != 0 || jsm_activity_has_error(j));
+        bool has_error = cause == 0 && jsm_activity_has_error(j);
+        jsm_activity_job_returns(j, has_error ? CB_FAILURE_RELEASE : cause);
     }
     if (cause != 0) {
         jsm_failure_record(j, cause);

@@ -136,6 +136,33 @@ uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
     CB_UNREACHABLE("a ready job is in no index block");
 }
 
+/* Limits the jobs and the index blocks that are passed to find the backlog's oldest job. */
+#define BACKLOG_HEAD_STEPS 1024
+
+bool jsm_read_backlog_head(const struct jsm *m, uint32_t place, uint64_t *age_ns, uint32_t *pri)
+{
+    CB_ASSERT(place < m->n_tubes);
+    uint32_t steps = 0;
+    CB_LIST_FOREACH(it, &m->tubes[place]->catalog.blocks)
+    {
+        const struct jsm_block *s = CB_CONTAINER(it, struct jsm_block, link);
+        for (uint64_t slots = slots_in(s, JSM_STATE_BIT(CB_STATE_READY)); slots != 0; steps++) {
+            const struct jsm_job *j = take_first(s, &slots, false);
+            const struct jsm_member *member = jsm_member_of(j);
+            if (j->indexed_condition != CB_CONDITION_FAILED &&
+                (member == NULL || !member->group->count.is_limited)) {
+                *age_ns = age_without_delay_ns(j);
+                *pri = j->pri;
+                return true;
+            }
+        }
+        if (++steps >= BACKLOG_HEAD_STEPS) {
+            break;
+        }
+    }
+    return false;
+}
+
 /* ---- a tube's failed jobs, merged with those that it has dead-lettered to other tubes ---- */
 
 struct merge {

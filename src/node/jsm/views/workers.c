@@ -9,6 +9,8 @@ static bool offer(const struct jsm_worker_listing *l, const struct jsm_conn *c)
                                 .host = cb_peer_host(c->peer),
                                 .proxy = jsm_session_address(c->session),
                                 .is_waiting = c->wait.active,
+                                .runs = c->n_runs,
+                                .failures = c->n_failures,
                                 .n_tubes = c->n_watches,
                                 .n_jobs = c->held.len};
     for (uint32_t i = 0; i < v.n_tubes && i < JSM_WORKER_ITEMS_MAX; i++) {

@@ -5,9 +5,10 @@
 #include <stdio.h>
 
 #include "ctl/jobs/ctl_diagnosis.h"
+#include "ctl/jobs/ctl_tubes.h"
 #include "node/jobs/jobs_page.h"
 
-#define IS(state, concern) CTL_TUBE_##state, CTL_##concern
+#define IS(state, concern) TUBE_##state, CONCERN_##concern
 #define OLD(n) .ready = (n), .oldest_ready_ms = 99000
 #define OPEN(n) OLD(n), .open_ms = 99000
 #define NAME(text) .name = {(const uint8_t *)(text), sizeof(text) - 1}
@@ -18,14 +19,15 @@
 
 static void expect(size_t line, const struct wire_tube_row *t, unsigned state, unsigned concern)
 {
-    const struct ctl_diagnosis d = ctl_diagnose(t);
+    const struct diagnosis d = diagnose(t);
     if (d.state != state || d.concern != concern) {
         fail_msg("case %zu has state %d and concern %d", line, d.state, d.concern);
     }
     json_t *json = ctl_diagnosis_json(t);
-    bool has_text = state != CTL_TUBE_OK || t->flow.is_full;
+    bool has_text = state != TUBE_OK || concern == CONCERN_TROUBLE;
     assert_int_equal(json_string_length(json_object_get(json, "facts")) > 0, has_text);
     assert_int_equal(json_string_length(json_object_get(json, "advice")) > 0, has_text);
+    assert_int_equal(json_is_string(json_object_get(json, "symptom")), concern == CONCERN_TROUBLE);
     json_decref(json);
 }
 
@@ -56,7 +58,14 @@ static void the_first_rule_that_matches_is_the_state(CB_UNUSED void **unused)
         {IS(BLOCKED, NOTICE), {OLD(1), BLOCKER(RESERVED, 2, CB_FAILURE_TTR, 60000)}},
         {IS(BLOCKED, NOTICE), {OLD(1), .groups.blocked_ms = 60000}},
         {IS(OK, NORMAL), {OLD(1), BLOCKER(DELAYED, 1, CB_FAILURE_RELEASE, 59999)}},
-        {IS(GROUPS_CLOSED, NOTICE), {OPEN(999), RUNS(60, 1), .groups.closed = 1}},
+        {IS(GROUPS_CLOSED, NOTICE), {OPEN(999), RUNS(60, 1), .groups.closed = 1}}, /* 0.7.0 */
+        {IS(BLOCKED, TROUBLE),
+         {OLD(1), BLOCKER(DELAYED, 1, CB_FAILURE_RELEASE, 60000), .groups.closed = 1,
+          .progress.run_limit_ms = 1}},
+        {IS(OK, TROUBLE), {RUNS(19, 0), .flow.failures = 10}},
+        {IS(OK, NORMAL), {RUNS(20, 0), .flow.failures = 10}},
+        {IS(OK, TROUBLE), {RUNS(99, 0), .progress.expired = 10}},
+        {IS(OK, NORMAL), {RUNS(100, 0), .progress.expired = 10}},
         {IS(GROUPS_CLOSED, NOTICE),
          {OLD(1), BLOCKER(READY, 1, CB_FAILURE_RELEASE, 60000), .groups.closed = 1}},
         {IS(NO_WORKERS, TROUBLE), {OPEN(2), .groups.closed = 1}},
@@ -69,7 +78,8 @@ static void the_first_rule_that_matches_is_the_state(CB_UNUSED void **unused)
         {IS(BEHIND, NOTICE), {OPEN(99), RUNS(60, 159)}},
         {IS(BEHIND, NOTICE), {OPEN(99), RUNS(1, 98)}},
         {IS(BEHIND, NOTICE), {OPEN(1), .flow.is_worker_active = true}},
-        {IS(BEHIND, TROUBLE), {OLD(1), .open_ms = CTL_LONG_WAIT_MS, .flow.is_worker_active = true}},
+        {IS(BEHIND, TROUBLE),
+         {OLD(1), .open_ms = DIAGNOSIS_LONG_WAIT_MS, .flow.is_worker_active = true}},
         {IS(FAILED, TROUBLE), {OPEN(10), .dead_letters = 10}},
         {IS(FAILED, TROUBLE), {OLD(1), .throttle = CB_THROTTLE_RATE, .failed_elsewhere = 10}},
         {IS(FAILED, NOTICE), {.buried = 1}},
@@ -79,7 +89,7 @@ static void the_first_rule_that_matches_is_the_state(CB_UNUSED void **unused)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         expect(i, &cases[i].row, cases[i].state, cases[i].concern);
-        if (cases[i].state == CTL_TUBE_NO_WORKERS) {
+        if (cases[i].state == TUBE_NO_WORKERS) {
             assert_string_equal(ctl_diagnosis_waits(&cases[i].row), "unwatched");
         }
     }
@@ -142,7 +152,7 @@ static void a_node_measures_what_the_rules_need(CB_UNUSED void **unused)
          "c2> reserve; +9; " THRICE("c1> put 0 0 9 [8]; ") "c3> reserve; c3> bury 4 0"},
         {IS(LOOPING, TROUBLE), NULL, FAILS("0") "tick"},
         {IS(LOOPING, TROUBLE), NULL, FAILS("0") "c2> close"},
-        {IS(FAILED, NOTICE), NULL, FAILS("0") "c2> bury 1 0"},
+        {IS(FAILED, NOTICE), NULL, FAILS("0") "c2> bury 1 0; c1> delete 2; c1> delete 3; +70"},
         {IS(OK, NORMAL), NULL, FAILS("5") "tick"},
         {IS(OK, NORMAL), POLICY(KEY(COUNT_RELEASES) = N(1)),
          "c3> reserve-job 1; c3> touch 1; c3> close; " FAILS("0") "tick"},
@@ -164,6 +174,204 @@ static void a_node_measures_what_the_rules_need(CB_UNUSED void **unused)
     }
 }
 
+/* ---- symptoms over time ---- */
+
+static void repeat(struct jsm_script *s, unsigned times, const char *script)
+{
+    for (unsigned i = 0; i < times; i++) {
+        jsm_script_run(s, script);
+    }
+}
+
+/* Puts a job that goes before all others, reserves it, and ends the run with `command`. */
+static void run_job(struct jsm_script *s, const char *command, const char *arguments)
+{
+    char line[200];
+    (void)snprintf(line, sizeof(line), "c1> put 0 0 999999 [1]; c2> reserve; +1; c2> %s %u %s",
+                   command, (unsigned)jsm_read_next_id(jsm_script_machine(s)), arguments);
+    jsm_script_run(s, line);
+}
+
+static struct jsm_script *start(const struct cb_policy *policy, unsigned finished_jobs)
+{
+    struct jsm_script *s = jsm_script_create(false);
+    jsm_script_run(s, "level 8; +1000");
+    if (policy != NULL) {
+        set(s, policy);
+    }
+    for (unsigned i = 0; i < finished_jobs; i++) {
+        run_job(s, "delete", "");
+    }
+    return s;
+}
+
+#define EXPECT(s, seconds, its_symptom, its_alarm)                                                 \
+    do {                                                                                           \
+        const struct diagnosis d = diagnose(row_after(s, seconds));                                \
+        assert_int_equal(d.symptom, SYMPTOM_##its_symptom);                                        \
+        assert_int_equal(d.alarm, ALARM_##its_alarm);                                              \
+        expect(__LINE__, page.tubes, d.state, d.concern);                                          \
+    } while (0)
+#define HANG "c1> put 0 0 999999 [7]; c2> reserve; " PUT "tick"
+
+static void only_a_rate_a_gate_or_the_order_excuses_a_stall(CB_UNUSED void **unused)
+{
+    const struct {
+        bool is_stalled;
+        const struct cb_policy *policy;
+    } cases[] = {
+        {true, NULL},
+        {true, POLICY(KEY(CONCURRENCY) = N(1))},
+        {true, POLICY(KEY(GROUP) = TEXT("0"), KEY(GROUP_CONCURRENCY) = N(1))},
+        {false, POLICY(KEY(RATE) = PAIR(11, 9999))},
+        {false, POLICY(KEY(GROUP) = TEXT("0"), KEY(ORDERED) = N(1))},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct jsm_script *s = start(cases[i].policy, 10);
+        jsm_script_run(s, HANG);
+        EXPECT(s, 89, NONE, NONE);
+        if (cases[i].is_stalled) {
+            EXPECT(s, 91, STALLED, NONE);
+            EXPECT(s, 989, STALLED, NONE);
+            EXPECT(s, 991, STALLED, STOPPED);
+            jsm_script_run(s, "c1> pause-tube default 9999");
+        }
+        EXPECT(s, 991, NONE, NONE);
+        jsm_script_destroy(s);
+    }
+}
+
+static void a_long_run_raises_the_limit_unless_it_has_hung(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    jsm_script_run(s, HANG);
+    EXPECT(s, 7200, NONE, NONE);
+    jsm_script_destroy(s);
+
+    s = start(NULL, 10);
+    jsm_script_run(s, HANG "; +5000; c2> close; c3> reserve");
+    EXPECT(s, 91, STALLED, NONE);
+    jsm_script_run(s, "+600; c3> delete 11; c3> reserve; " PUT "tick");
+    EXPECT(s, 5999, NONE, NONE);
+    EXPECT(s, 6001, STALLED, NONE);
+    jsm_script_destroy(s);
+}
+
+static void growth_counts_while_no_run_ends_but_one_batch_does_not(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    jsm_script_run(s, HANG "; +600");
+    repeat(s, 100, PUT "tick");
+    for (unsigned later_s = 0; later_s < 200; later_s += 5) {
+        EXPECT(s, later_s, NONE, NONE);
+    }
+    repeat(s, 20, "+4; " PUT "tick");
+    EXPECT(s, 0, BEHIND, NONE);
+    repeat(s, 225, "+4; " PUT "tick");
+    EXPECT(s, 0, BEHIND, STOPPED);
+    jsm_script_destroy(s);
+}
+
+static void pause_group(struct jsm_script *s, uint32_t seconds)
+{
+    const struct cb_command c = {.op = CB_OP_GROUP_PAUSE,
+                                 .tube = cb_span_str("default"),
+                                 .body = cb_span_str("7"),
+                                 .delay = seconds};
+    assert_int_equal(operate(s, c).code, CB_REPLY_DONE);
+}
+
+static void a_closed_group_is_no_backlog_and_hides_none(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(POLICY(KEY(GROUP) = TEXT("0")), 0);
+    pause_group(s, 9999);
+    /* A job of another group is always available, but none waits for long. */
+    jsm_script_run(s, PUT "c1> put 0 0 9 [1]");
+    for (unsigned i = 0; i < 100; i++) {
+        char line[200];
+        (void)snprintf(line, sizeof(line), PUT "c1> put 0 0 9 [1]; c2> reserve; +1; c2> delete %u",
+                       2 * i + 2);
+        jsm_script_run(s, line);
+        EXPECT(s, 0, NONE, NONE);
+    }
+    assert_true(row_after(s, 0)->open_ms > 60000);
+    for (unsigned i = 0; i < 60; i++) {
+        jsm_script_run(s, "c1> put 5 0 9 [2]");
+        run_job(s, "delete", "");
+    }
+    EXPECT(s, 0, BEHIND, NONE);
+    assert_in_range(diagnosis_growth(page.tubes), 55, 65);
+    pause_group(s, 0);
+    assert_in_range(diagnosis_growth(row_after(s, 0)), 55, 65);
+    jsm_script_destroy(s);
+}
+
+static void rare_failures_count_until_a_job_finishes(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    for (unsigned i = 1; i <= 14; i++) {
+        char line[60];
+        jsm_script_run(s, "+300");
+        run_job(s, "release", "0 9999");
+        (void)snprintf(line, sizeof(line), "+1; c1> kick-job %u; c1> delete %u", i, i);
+        jsm_script_run(s, i < 10 ? line : "tick");
+        assert_int_equal(diagnose(row_after(s, 100)).symptom,
+                         i < 10 ? SYMPTOM_NONE : SYMPTOM_FAILING);
+    }
+    EXPECT(s, 100, FAILING, STOPPED);
+    EXPECT(s, 1300, NONE, NONE);
+    run_job(s, "delete", "");
+    EXPECT(s, 0, NONE, NONE);
+    jsm_script_destroy(s);
+}
+
+static void a_postponed_run_has_neither_finished_nor_failed(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(POLICY(KEY(COUNT_RELEASES) = N(1)), 0);
+    for (unsigned i = 0; i < 12; i++) {
+        run_job(s, "release", "0 600");
+    }
+    expect(0, row_after(s, 0), IS(POSTPONED, NOTICE));
+    assert_int_equal(diagnosis_finished(page.tubes), 0);
+    run_job(s, "delete", "");
+    expect(1, row_after(s, 0), IS(OK, NORMAL));
+    assert_int_equal(diagnosis_finished(page.tubes), 1);
+    jsm_script_destroy(s);
+}
+
+static void expiry_is_trouble_only_in_the_tube_that_has_lost_the_jobs(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    set_two(s, POLICY_OF("a", KEY(EXPIRE) = N(1), KEY(DEAD_LETTER) = TEXT("default")),
+            POLICY(KEY(EXPIRE) = N(1)));
+    for (unsigned i = 0; i < 12; i++) {
+        jsm_script_run(s, "c3> use a; c3> put 0 0 9 x; +2");
+        assert_true(expire(s) > 0);
+    }
+    EXPECT(s, 0, NONE, NONE);
+    for (unsigned i = 0; i < 5; i++) {
+        jsm_script_run(s, PUT "+720");
+        assert_true(expire(s) > 0);
+    }
+    EXPECT(s, 700, EXPIRING, NONE);
+    EXPECT(s, 3000, NONE, NONE);
+    jsm_script_destroy(s);
+}
+
+static void dead_letters_are_listed_once(CB_UNUSED void **unused)
+{
+    struct wire_tube_row rows[] = {
+        {.ready = 15, .dead_letters = 15}, {.failed_elsewhere = 12}, {.failed_elsewhere = 3}};
+    const struct ctl_tubes tubes = {.rows = rows, .n = 3};
+    assert_int_equal(ctl_tube_listed_concern(&rows[0], ctl_tubes_lists_origins(&tubes)),
+                     CONCERN_NORMAL);
+    assert_int_equal(ctl_tube_listed_concern(&rows[1], true), CONCERN_TROUBLE);
+    rows[1].failed_elsewhere = 8;
+    rows[2].failed_elsewhere = 7;
+    assert_int_equal(ctl_tube_listed_concern(&rows[0], ctl_tubes_lists_origins(&tubes)),
+                     CONCERN_TROUBLE);
+}
+
 static void rates_cover_the_last_minute(CB_UNUSED void **unused)
 {
     struct jsm_script *s = jsm_script_create(false);
@@ -175,7 +383,7 @@ static void rates_cover_the_last_minute(CB_UNUSED void **unused)
         jsm_script_run(s, line);
         assert_in_range(row_after(s, 0)->flow.runs, i < 60 ? i - 1 : 59, i < 60 ? i : 61);
     }
-    assert_int_equal(ctl_diagnosis_growth(row_after(s, 0)), 60);
+    assert_int_equal(diagnosis_growth(row_after(s, 0)), 60);
     assert_true(row_after(s, 0)->flow.is_overtaken);
     for (uint64_t later_s = 1; later_s <= 70; later_s++) {
         uint32_t before = row_after(s, later_s - 1)->flow.failures;
@@ -192,6 +400,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_rule_that_matches_is_the_state),
         cmocka_unit_test(a_node_measures_what_the_rules_need),
+        cmocka_unit_test(only_a_rate_a_gate_or_the_order_excuses_a_stall),
+        cmocka_unit_test(a_long_run_raises_the_limit_unless_it_has_hung),
+        cmocka_unit_test(growth_counts_while_no_run_ends_but_one_batch_does_not),
+        cmocka_unit_test(a_closed_group_is_no_backlog_and_hides_none),
+        cmocka_unit_test(rare_failures_count_until_a_job_finishes),
+        cmocka_unit_test(a_postponed_run_has_neither_finished_nor_failed),
+        cmocka_unit_test(expiry_is_trouble_only_in_the_tube_that_has_lost_the_jobs),
+        cmocka_unit_test(dead_letters_are_listed_once),
         cmocka_unit_test(rates_cover_the_last_minute),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,6 +16,7 @@
 #include "node/metrics/metrics_jobs.h"
 #include "node/metrics/metrics_namespaces.h"
 #include "node/metrics/metrics_node.h"
+#include "node/metrics/metrics_tubes.h"
 #include "support/jsm_script.h"
 #include "unit/common/metrics/page.h"
 
@@ -97,16 +98,70 @@ static void many_tubes_are_bounded(void **state)
         (void)snprintf(line, sizeof(line), "c1> use t%03d; c1> put 0 0 60 a%s\n", i,
                        i < 50 ? "" : "; c1> put 0 0 60 a");
         jsm_script_run(s, line);
+        (void)snprintf(line, sizeof(line), "c1> watch t%03d", i); /* so it does not lack workers */
+        jsm_script_run(s, line);
     }
-    metrics_jobs(jsm_script_machine(s), jsm_stamp_ns(jsm_script_machine(s)) + CB_NS_PER_S, NULL,
-                 &b);
+    metrics_jobs(jsm_script_machine(s), jsm_stamp_ns(jsm_script_machine(s)) + 60 * CB_NS_PER_S,
+                 NULL, &b);
     const char *text = text_of(&b);
     assert_has(text, "coolbeans_tube_jobs{state=\"ready\",tube=\"t050\"} 2");
     assert_has(text, "coolbeans_tube_jobs{state=\"ready\",tube=\"t149\"} 2");
     assert_null(strstr(text, "tube=\"t049\""));
-    assert_has(text, "coolbeans_other_tubes_oldest_ready_job_age_seconds 1");
+    assert_has(text, "coolbeans_other_tubes_oldest_ready_job_age_seconds 60");
     assert_has(text, "coolbeans_other_tubes 51"); /* and default, without a job */
     assert_has(text, "coolbeans_other_tubes_jobs{state=\"ready\"} 50");
+    assert_families((char *)b.base);
+    cb_buf_fini(&b);
+    jsm_script_destroy(s);
+}
+
+static const char *scrape_after(struct jsm_script *s, uint64_t seconds, struct cb_buf *b)
+{
+    const struct jsm *m = jsm_script_machine(s);
+    cb_buf_clear(b);
+    metrics_jobs(m, jsm_stamp_ns(m) + seconds * CB_NS_PER_S, NULL, b);
+    return text_of(b);
+}
+
+static void series_go_to_large_busy_and_troubled_tubes_but_not_to_new_ones(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct cb_buf b = CB_BUF_NULL;
+    char line[100];
+    jsm_script_run(s, "+1000; c1> use z; c2> watch z");
+    for (int i = 1; i <= 20; i++) {
+        (void)snprintf(line, sizeof(line), "c1> put 0 0 60 a; c2> reserve; c2> delete %d", i);
+        jsm_script_run(s, line);
+    }
+    for (int i = 0; i < 100; i++) {
+        (void)snprintf(line, sizeof(line),
+                       "c1> use a%03d; c1> put 0 9999 60 a; c1> put 0 9999 60 a", i);
+        jsm_script_run(s, line);
+    }
+    for (int i = 0; i < 130; i++) {
+        (void)snprintf(line, sizeof(line), "c1> use t%03d; c1> put 0 0 60 a", i);
+        jsm_script_run(s, line);
+    }
+    const char *text = scrape_after(s, 10, &b);
+    assert_has(text, "coolbeans_tube_puts_total{tube=\"z\"} 20");
+    assert_has(text, "coolbeans_other_tubes 231");
+    assert_has(text, "coolbeans_other_tubes_in_trouble 0");
+
+    text = scrape_after(s, 60, &b);
+    assert_has(text, "coolbeans_tube_puts_total{tube=\"z\"} 20");
+    assert_has(text, "coolbeans_tube_puts_total{tube=\"a099\"} 2");
+    assert_has(text, "coolbeans_tube_trouble{tube=\"t099\",symptom=\"stalled\"} 1");
+    assert_null(strstr(text, "tube=\"t100\""));
+    assert_null(strstr(text, "coolbeans_tube_stuck{"));
+    assert_has(text, "coolbeans_other_tubes 31");
+    assert_has(text, "coolbeans_other_tubes_jobs{state=\"ready\"} 30");
+    assert_has(text, "coolbeans_other_tubes_in_trouble 30");
+    assert_has(text, "coolbeans_other_tubes_stuck 0");
+
+    text = scrape_after(s, 900, &b);
+    assert_has(text, "coolbeans_tube_stuck{tube=\"t099\"} 1");
+    assert_has(text, "coolbeans_other_tubes_stuck 30");
     assert_families((char *)b.base);
     cb_buf_fini(&b);
     jsm_script_destroy(s);
@@ -186,20 +241,20 @@ static void a_blocked_group_shows_although_its_tube_is_small(void **state)
                                   .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&b)}};
     jsm_script_apply(s, &item, 1);
     cb_buf_clear(&b);
-    jsm_script_run(s, "c1> use z; c1> put 0 0 60 [7]; c1> put 0 0 60 [7]\n"
-                      "c1> reserve-job 1; c1> bury 1 0\n");
+    jsm_script_run(s, "c1> use z; c1> put 0 0 600 [7]; c1> put 0 0 60 [7]\n"
+                      "c1> reserve-job 1\n");
     for (unsigned i = 0; i < 3 * METRICS_TUBES_MAX; i++) {
         char line[64];
-        (void)snprintf(line, sizeof(line), "c1> use t%u; c1> put 0 0 60 x", i / 3);
+        (void)snprintf(line, sizeof(line), "c1> use t%u; c1> put 0 600 60 x", i / 3);
         jsm_script_run(s, line);
     }
-    jsm_script_run(s, "c1> pause-tube t0 8; c1> pause-tube t1 6");
+    jsm_script_run(s, "+60; c1> pause-tube t0 8; c1> pause-tube t1 6");
     const struct jsm *m = jsm_script_machine(s);
     metrics_jobs(m, jsm_stamp_ns(m) + 7 * CB_NS_PER_S, NULL, &b);
     const char *text = text_of(&b);
     assert_non_null(strstr(text, "\ncoolbeans_tube_paused{tube=\"t0\"} 1"));
     assert_non_null(strstr(text, "\ncoolbeans_tube_paused{tube=\"t1\"} 0"));
-    assert_non_null(strstr(text, "\ncoolbeans_other_tubes_group_blocked_seconds 7"));
+    assert_non_null(strstr(text, "\ncoolbeans_other_tubes_group_blocked_seconds 67"));
     assert_non_null(strstr(text, "\ncoolbeans_other_tubes_oldest_ready_job_age_seconds 0"));
     cb_buf_fini(&b);
     jsm_script_destroy(s);
@@ -228,6 +283,7 @@ static void many_policies_are_bounded(void **state)
     assert_has(text, "coolbeans_policy_actions_total{pattern=\"t149\",action=\"refused\"} 2");
     assert_null(strstr(text, "pattern=\"t049\""));
     assert_has(text, "coolbeans_other_policies 50");
+    /* All are new, and the 100 first ones have series because they are full. */
     assert_has(text, "coolbeans_other_tubes_jobs{state=\"ready\"} 50");
     assert_has(text, "coolbeans_other_tubes_oldest_ready_job_age_seconds 0");
     cb_buf_fini(&b);
@@ -335,6 +391,7 @@ int main(void)
         cmocka_unit_test(times_of_a_job),
         cmocka_unit_test(jobs_by_tube_and_state),
         cmocka_unit_test(many_tubes_are_bounded),
+        cmocka_unit_test(series_go_to_large_busy_and_troubled_tubes_but_not_to_new_ones),
         cmocka_unit_test(a_window_has_its_series_before_it_forgets),
         cmocka_unit_test(a_throttled_tube_gives_the_reason),
         cmocka_unit_test(a_blocked_group_shows_although_its_tube_is_small),

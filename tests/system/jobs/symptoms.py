@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""The tool, the page and the metrics report the same symptoms, and name the broken worker and the blocked schedule."""
+
+import shlex
+import signal
+import time
+
+from browser import Browser
+from cbtest import testing
+from cbtest.cluster import Cluster
+from cbtest.testing import check, equal, until
+
+WARNING_S = 900
+
+
+def symptom_of(tool, tube):
+    return (tool.json("policy", "show", tube)["tube"]["diagnosis"] or {}).get("symptom")
+
+
+def a_broken_worker(options):
+    with (Cluster(options, "broken", nodes=1, http=True) as c, c.client() as sound, c.client() as broken,
+          c.tool.using(c.via_proxy).dashboard() as url, Browser() as page):
+        tool = c.tool.using(c.via_proxy)
+        sound.use("mail")
+        for client, runs, end_run in (sound, 3, sound.delete), (broken, 12, broken.release):
+            for _ in range(runs):
+                job, _ = client.reserve_job(sound.put(b"x"))
+                end_run(job)
+        equal([(w["runs"], w["failures"]) for w in tool.json("workers")["workers"]], [(3, 0), (12, 12)], "the workers")
+        equal(symptom_of(tool, "mail"), "failing", "the symptom")
+        check('coolbeans_tube_trouble{tube="mail",symptom="failing"}' in c.samples(c.leader()), "the gauge is missing")
+
+        piped = tool("tubes")
+        check("failing" in piped.stderr and "failing" not in piped.stdout, f"in a pipe: {piped.output}")
+        advised = shlex.split(piped.stderr.rpartition("coolbeans ")[2])
+        check(c.listen in advised, f"{advised} lacks the cluster")
+        c.tool(*advised)
+
+        page.get(f"{url}#?view=workers")
+        until("the broken worker first", 30, lambda: page.texts("#worker-rows [data-text=failures]") == ["12", "0"])
+
+
+def a_blocked_schedule(options):
+    with Cluster(options, "schedule", nodes=1) as c, Browser() as page:
+        tool = c.tool.using(c.via_proxy)
+        tool("schedule", "set", "report", "--every", "1s", "--overlap", "skip", "--tube", "reports", "x")
+        until("a skipped run", 60, lambda: tool.json("schedule", "show", "report")["last_event"] == "skipped")
+        equal([f["severity"] for f in tool.json("doctor", code=None)["findings"] if "report" in f["seen"]], ["note"],
+              "the findings about it")
+        with tool.dashboard() as url:
+            page.get(url)
+            page.sees("#blocked-schedules", "report")
+
+
+def hung_commands(options):
+    with (Cluster(options, "hung", http=True) as c, c.client() as client,
+          c.tool.using(c.via_proxy).dashboard() as url, Browser() as page):
+        tool = c.tool.using(c.via_proxy)
+        tool("policy", "set", "pay", "concurrency=2")
+        client.use("pay")
+        with tool.running("work", "pay", "--parallel", 4, "--", "sh", "-c", "exec sleep $(cat)") as work:
+            for _ in range(20):
+                client.put(b"0", ttr=30)
+            until("the first runs", 60, lambda: int(client.stats_tube("pay")["cmd-delete"]) == 20)
+            began = time.monotonic()
+            for _ in range(5):
+                client.put(b"3600", ttr=30)
+            page.get(url)
+            until("trouble on the page", 120, lambda: page.texts("#troubles p a") == ["pay"], every=1)
+            testing.figure("seconds until the page shows trouble", round(time.monotonic() - began))
+            page.get("about:blank")
+            equal(symptom_of(tool, "pay"), "stalled", "the symptom")
+            c.kill(c.leader())
+            stuck = 'coolbeans_tube_stuck{tube="pay"}'
+            until("the gauge", WARNING_S + 120, lambda: stuck in c.samples(c.leader()), every=5)
+            check(time.monotonic() - began > WARNING_S, "the warning came early")
+            for flags, severity in ([], "note"), (["--tubes"], "warning"):
+                findings = tool.json("doctor", *flags, code=None)["findings"]
+                equal([f["severity"] for f in findings if f["subject"] == "pay"], [severity], f"doctor {flags}")
+            for job in tool.json("jobs", "pay")["jobs"]:
+                tool("delete", job["id"], "--force")
+            until("the end of the trouble", 60, lambda: stuck not in c.samples(c.leader()))
+            work.send_signal(signal.SIGTERM)
+            work.wait(60)
+
+
+if __name__ == "__main__":
+    testing.main([a_broken_worker, a_blocked_schedule, hung_commands])
