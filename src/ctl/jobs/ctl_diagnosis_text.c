@@ -68,7 +68,8 @@ static void describe_stall(struct cb_buf *out, const struct wire_tube_row *t)
 
 static void describe_failing(struct cb_buf *out, const struct wire_tube_row *t)
 {
-    const char *cause = ctl_failure_explain(t->progress.last_cause);
+    bool is_looping = t->flow.suspect.role == WIRE_SUSPECT_LOOPS; /* that sentence has the cause */
+    const char *cause = is_looping ? NULL : ctl_failure_explain(t->progress.last_cause);
     if (t->flow.failures >= t->progress.failed_jobs) {
         cb_buf_printf(out, " %" PRIu32 " of the last minute's %" PRIu64 " runs failed",
                       t->flow.failures, cb_max(t->flow.runs, t->flow.failures));

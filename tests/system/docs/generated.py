@@ -119,7 +119,9 @@ def scrape(options):
         tool("schedule", "set", "s", "--every", "1s", "--overlap", "skip", "--tube", "t", "body")
         with c.client() as client:
             client.use("t")
-            client.release(client.reserve_job(client.put(b"job"))[0], 0)
+            job = client.put(b"job")
+            for _ in range(10):  # a looping job is trouble
+                client.release(client.reserve_job(job)[0], 0)
             found = []
 
             def missing():

@@ -104,8 +104,9 @@ def dead_workers(t):
 
 
 def hung_worker(t):
-    t.takes = 0
+    t.puts = t.takes = 0  # without a growing backlog or a known run, this may be a long job
     job, _ = t.client.reserve_job(t.client.put(b"x", ttr=3600))
+    t.client.put(b"x")
     yield "held", "notice", "{}:{}".format(*t.client.sock.getsockname())
     t.tool("delete", job, "--force")
 
