@@ -35,6 +35,7 @@ STORED_TUBE_FIELDS = dict.fromkeys(
 SHARED = {"policy", "extras", "activity"}
 # Feature -> the other features that it uses, and why. Prefer an event in the seam to a new row.
 USES = {
+    "activity": {"failure": "a dead letter is no part of a backlog"},
     "capacity": {"namespace": "a namespace has caps, and shares the table of tubes"},
     "event": {
         "failure": "a dead letter is kept with its origin, and another connection may send a run's error",

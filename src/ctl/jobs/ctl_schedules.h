@@ -68,7 +68,7 @@ void ctl_schedules_await_plans(struct ctl_leader *l,
 /* The number of due times that are shown. */
 #define CTL_SCHEDULE_NEXT 3
 
-/* Returns the number of schedules whose last due run put no job, and the first of them in `first`. */
+/* Returns the number of schedules whose last due run put no job, and sets `first` if any. */
 uint32_t ctl_schedules_count_blocked(const struct ctl_schedules *all,
                                      const struct ctl_schedule **first);
 /* Returns the Unix time of the next run, as if the schedule were not paused. */

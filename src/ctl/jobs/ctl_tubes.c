@@ -153,7 +153,7 @@ const struct wire_tube_row *ctl_tubes_longest_blocked(const struct ctl_tubes *t)
     return longest;
 }
 
-/* A row does not name the origins of its dead letters, so this compares the sums. If many tubes have
+/* A row does not name its dead letters' origins, so this compares the sums. If many tubes have
  * sent a few each, or a framework has put them, only the dead-letter tube shows the trouble. */
 bool ctl_tubes_lists_origins(const struct ctl_tubes *t)
 {

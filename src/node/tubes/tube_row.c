@@ -56,7 +56,7 @@ static int gravity_of(const struct jsm_group_view *g)
     return g->gate == CB_GATE_OPEN ? 1 + (g->blocker_state != CB_STATE_RESERVED) : 0;
 }
 
-/* A long run or a closed gate must not hide a failed job that has blocked its group for less time. */
+/* A long run or a closed gate must not hide a failed job that began to block later. */
 static struct jsm_group_view worst_blocked_group(const struct jsm *m, uint32_t tube)
 {
     struct jsm_group_view groups[WIRE_GROUP_ROWS_MAX];

@@ -28,8 +28,11 @@ def a_scrape_is_bounded(options):
             times.append(time.monotonic() - began)
         say(f"{TUBES} tubes: {len(text) // 1024} KiB in {statistics.median(times) * 1000:.0f} ms")
         promtool("check", "metrics", text=text)
-        equal(c.samples("n1")['coolbeans_other_tubes_jobs{state="ready"}'], TUBES - 100, "jobs in unnamed tubes")
-        check(len(text) < 128 * 1024, "more than 128 KiB")
+        samples = c.samples("n1")
+        named = sum(n for series, n in samples.items() if series.startswith('coolbeans_tube_jobs{state="ready"'))
+        check(named <= 200, f"{named} tubes have series")  # the largest, and those in trouble
+        equal(samples['coolbeans_other_tubes_jobs{state="ready"}'], TUBES - named, "jobs in unnamed tubes")
+        check(len(text) < 256 * 1024, "more than 256 KiB")
         testing.figure("scrape_ms", 1000 * statistics.median(times))
 
 

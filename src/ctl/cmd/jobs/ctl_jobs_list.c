@@ -96,7 +96,7 @@ static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
     cli_table_flush(&table, out);
 }
 
-/* The columns for scripts lack the state, and a tube whose other groups are running looks healthy. */
+/* The columns for scripts lack the state, and do not show one blocked group among many. */
 static void explain_on_stderr(struct cli *cli, const struct ctl_tubes *tubes)
 {
     const struct wire_tube_row *t = ctl_tubes_longest_blocked(tubes);

@@ -58,7 +58,7 @@ static unsigned judge_sound_look(struct wire_tube_row t)
 {
     const struct diagnosis d = diagnose(&t);
     const struct released_verdict old = released_diagnose(&t);
-    /* 0.7.0 takes a large batch for trouble, unless a group is closed. A closed group must no longer
+    /* 0.7.0 takes a large batch for trouble, unless a group is closed. That must no longer
      * make a difference, so these looks cannot stay quiet, and have a count of their own. */
     struct wire_tube_row all_open = t;
     all_open.groups.closed = 0;

@@ -121,7 +121,7 @@ static void choose_retries(struct workload *w, struct cb_rng *r)
     }
 }
 
-/* A backlog behind a reached limit is intended, so an overload needs limits that it cannot reach. */
+/* A backlog behind a reached limit is intended, so an overload needs higher limits. */
 static void choose_limits(struct workload *w, struct cb_rng *r)
 {
     bool is_overloaded = workload_has(w, OVERLOAD);
