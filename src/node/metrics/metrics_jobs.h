@@ -1,6 +1,6 @@
 /* What the job machine has to tell: jobs by tube and state, commands, clients.
  *
- * Every node has the same state, so each tells the same, but for what it has not applied yet. 
+ * Every node has the same state, so each tells the same, but for what it has not applied yet.
  * metrics_tubes.h chooses the tubes that get series.
  * Owns:     nothing.
  * Threads:  the loop's, between two applies.
