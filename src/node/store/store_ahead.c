@@ -233,7 +233,7 @@ static bool has_reached(const struct position *p, struct cb_span key)
 /* No key, or one that a corrupt page has put out of order, is the end. */
 static void advance(struct position *p, struct cb_span key)
 {
-    p->is_end = key.len > sizeof p->key || store_page_compare(key, key_of(p)) <= 0;
+    p->is_end = key.len == 0 || key.len > sizeof p->key || store_page_compare(key, key_of(p)) <= 0;
     if (!p->is_end) {
         memcpy(p->key, key.ptr, key.len);
         p->len = key.len;

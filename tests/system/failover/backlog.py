@@ -12,7 +12,8 @@ def each_other_member_fails_in_turn(options):
     with Cluster(options, "backlog", "--memory-limit", "256m", start=False) as c:
         slow_disks.make_slowable(c).start_all()
         client = c.client(timeout=60)
-        check(all(words[0] == "INSERTED" for words, _ in client.pipelined([b"put 0 3600 60 1\r\nx"] * JOBS)), "a put failed")
+        replies = client.pipelined([b"put 0 3600 60 1\r\nx"] * JOBS)
+        check(all(words[0] == "INSERTED" for words, _ in replies), "a put failed")
         c.wait_caught_up()
         laggard = c.followers()[0]
         slow_disks.slow(c, laggard, database=slow_disks.HUNG)

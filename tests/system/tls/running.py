@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cluster warns before a certificate expires, replaces such a leader, and works with an issuing CA without its root."""
+"""A cluster warns of an expiry, replaces an expired leader, and works with an issuing CA without its root."""
 
 import subprocess
 
@@ -58,7 +58,8 @@ def a_warning_comes_first(options):
         user = dashboard.Visitor(address, {"User": "bob"})
 
         def warnings():
-            return "certificate" in c.tool("status", c.via_nodes).output, bool(user.get("overview")["cluster"]["expiry"])
+            status = c.tool("status", c.via_nodes).output
+            return "certificate" in status, bool(user.get("overview")["cluster"]["expiry"])
 
         until("both warn", SOON_S, lambda: warnings() == (True, True), every=0.5)
         equal(c.get("n1", "/readyz")[0], 200, "the status of /readyz")
@@ -69,7 +70,8 @@ def a_warning_comes_first(options):
         for name, years in ("n1", 10), ("admin", 2):
             for days, status in (365 * years - 1, 0), (365 * years + 1, 1):
                 words = ["openssl", "x509", "-in", c.tls.bundle(name), "-checkend", str(days * DAY_S)]
-                equal(subprocess.run(words, capture_output=True, check=False).returncode, status, f"{name} after {days} days")
+                done = subprocess.run(words, capture_output=True, check=False)
+                equal(done.returncode, status, f"{name} after {days} days")
 
 
 if __name__ == "__main__":
