@@ -67,7 +67,7 @@ def host_sizes(options):
             if c.samples("n1")["coolbeans_memory_limit_bytes"] < limit:
                 continue
             fill(client, ["mail"], SAMPLE, bytes(1000))
-            until("the jobs are stored", 60, lambda: c.counter("n1", "store_live_bytes") > SAMPLE * 1000)
+            until("the jobs are stored", 60, lambda: c.counter("n1", "store_live_bytes") > SAMPLE * 1300)
             samples = c.samples("n1")
             budget = samples["coolbeans_memory_budget_bytes"]
             capacity = budget * SAMPLE / (budget - samples["coolbeans_memory_free_bytes"])
