@@ -210,10 +210,14 @@ static void a_lower_limit_trims_in_small_steps(CB_UNUSED void **state)
         run();
         assert_true(r->task.counters.file_bytes < before + 8 * CB_MIB);
     } while (r->task.is_behind);
-    assert_true(before > 3 * HISTORY_BYTES_MIN && r->task.counters.file_bytes <= HISTORY_BYTES_MIN);
     assert_int_equal(look_up(6000, false), 2);
     assert_true(r->page.trouble[0] != '\0');
     assert_true(r->page.complete_since_ms > r->task.now_ms);
+    for (int seconds = 0; seconds < 10; seconds++) { /* until the checkpoint that shortens it */
+        end_entry();
+    }
+    run();
+    assert_true(before > 3 * HISTORY_BYTES_MIN && r->task.counters.file_bytes <= HISTORY_BYTES_MIN);
 }
 
 static void a_reader_or_a_later_version_deletes_nothing(CB_UNUSED void **state)
