@@ -141,6 +141,17 @@ static bool is_justified(const struct sim_node *from, uint64_t to, bool counts_o
     return helps(now) || helps(before);
 }
 
+static bool has_only_old_followers(const struct sim_node *leader)
+{
+    const struct sim *s = leader->sim;
+    for (const struct sim_node *n = s->nodes + 1; n <= s->nodes + s->options.nodes; n++) {
+        if (n != leader && n->is_started && !n->is_old) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool is_direct_successor(const struct sim_firewall *f)
 {
     return f->moved.successor == f->leader && f->moved.term + 1 == f->term;
@@ -155,7 +166,8 @@ void sim_firewall_check_transfer(struct sim_node *from, const struct sim_node *t
         return;
     }
     if (!is_justified(from, to->id, true) &&
-        !(is_justified(from, to->id, false) && sim_excuse(s, SIM_EXCUSE_old_proxy))) {
+        !(is_justified(from, to->id, false) && sim_excuse(s, SIM_EXCUSE_old_proxy)) &&
+        !(has_only_old_followers(from) && sim_excuse(s, SIM_EXCUSE_old_member))) {
         sim_fail(s, "P37", "%s hands over to %s, which serves no more proxies", from->name,
                  to->name);
     }

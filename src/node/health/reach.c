@@ -68,6 +68,23 @@ unsigned reach_signals(const struct reach_list *l, const struct health_table *t,
     return signals;
 }
 
+/* Returns true if a majority replies only over Raft, and no follower's release sends signals. No
+ * report can then arrive. Those followers' own release would hand over, so this member does too. */
+static bool has_only_mute_followers(const struct health_table *t)
+{
+    size_t mute = 0;
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        if (row->progress.id == t->self || row->progress.silent_ms >= t->election_ms) {
+            continue;
+        }
+        if (row->progress.signals != 0 || row->contact.missed < HEALTH_MISSED) {
+            return false;
+        }
+        mute++;
+    }
+    return mute > t->n / 2;
+}
+
 /* The member need not be healthy: workers must reach a full cluster to drain it. */
 uint32_t reach_gain(const struct health_table *t, const struct health_row *row)
 {
@@ -76,10 +93,13 @@ uint32_t reach_gain(const struct health_table *t, const struct health_row *row)
     if (gained == 0 && !t->hears_proxy) {
         gained = (row->progress.signals & HEALTH_LOCAL_GAIN) != 0;
     }
-    if (row->progress.signals == 0) {
-        gained = row->report.proxies_gained; /* its release sends no signals */
-    } else {
+    if (row->progress.signals != 0) {
         judged.contact.missed = 0; /* a gain proves that its gRPC port works for proxies */
+    } else if (has_only_mute_followers(t)) {
+        judged.contact.missed = 0;
+        gained = 1;
+    } else {
+        gained = row->report.proxies_gained; /* its release sends no signals */
     }
     bool qualifies = row->progress.id != t->self && health_verdict(t, &judged).can_lead;
     return qualifies ? (uint32_t)cb_excess(gained, row->proxies_lost) : 0;

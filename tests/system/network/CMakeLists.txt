@@ -10,7 +10,7 @@ cb_system_test(slow e2e)
 cb_system_test(unreached long)
 cb_system_test(distance e2e)
 cb_system_test(stranded e2e ARGS a_path_that_drops_large_puts)
-set(upgrades its_member_is_upgraded_first the_leader_is_upgraded_first)
+set(upgrades its_member_is_upgraded_first the_leader_is_upgraded_first that_firewall_on_the_only_upgraded_member)
 list(TRANSFORM upgrades PREPEND --without= OUTPUT_VARIABLE without_upgrades)
 cb_system_test(stranded_long long SCRIPT stranded.py TIMEOUT 1200
   ARGS --without=a_path_that_drops_large_puts ${without_upgrades})

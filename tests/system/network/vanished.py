@@ -109,7 +109,7 @@ def only_vanished_clients_are_closed(net):
         steps += [(s, send, s) for s in set(itertools.chain(*SENT_S.values())) - {"never", "full"}]
         steps += [(s, note_closed) for s in range(50, CLOSED_S + 1)]
         for at_s, step, *arguments in sorted(steps, key=lambda step: step[0]):
-            time.sleep(max(0, began + at_s - time.monotonic()))
+            time.sleep(max(0, began + at_s - time.monotonic()))  # the step is due at this time
             step(*arguments)
 
         gone = {w.tube for w in workers if w.host == "gone"}

@@ -14,6 +14,7 @@ static struct handover h;
 static struct reach_list list;
 static struct health_report reports[4]; /* by id */
 static unsigned signals[4];             /* by id */
+static uint64_t silent_ms;              /* of member 3 */
 static bool has_exchange;
 static uint64_t successor;
 
@@ -29,7 +30,9 @@ static uint64_t run_as(enum replica_role role, unsigned seconds)
 {
     const struct replica_status s = {
         .view = {.role = role, .term = 1},
-        .peers = {{.id = 1}, {.id = 2, .signals = signals[2]}, {.id = 3, .signals = signals[3]}},
+        .peers = {{.id = 1},
+                  {.id = 2, .signals = signals[2]},
+                  {.id = 3, .signals = signals[3], .silent_ms = silent_ms}},
         .peer_count = 3};
     for (successor = 0; seconds > 0 && successor == 0; seconds--) {
         health_update(&t, &s, t.now_ns + CB_NS_PER_S);
@@ -62,6 +65,7 @@ static int set_up(void **state)
     t = (struct health_table){.self = 1, .election_ms = 500};
     h = (struct handover){0};
     memset(reports, 0, sizeof reports);
+    silent_ms = 0;
     signals[2] = signals[3] = HEALTH_HAS_SPACE;
     has_exchange = t.hears_proxy = true;
     return (int)lead(1);
@@ -157,6 +161,27 @@ static void only_an_older_member_reports_in_the_status_exchange(void **state)
     assert_int_equal(lead(8), 0);
     has_exchange = true;
     assert_int_equal(lead(8), 2);
+}
+
+static void older_followers_that_cannot_report_take_over(void **state)
+{
+    (void)state;
+    has_exchange = false;
+    signals[2] = signals[3] = 0;
+    for (unsigned i = 0; i < 4; i++) {
+        report(1, 0, "1", false);
+        assert_int_equal(lead(4), 0);
+    }
+    assert_int_not_equal(lead(15), 0);
+}
+
+static void one_older_follower_that_cannot_report_does_not(void **state)
+{
+    (void)state;
+    has_exchange = false;
+    signals[2] = signals[3] = 0;
+    silent_ms = UINT64_MAX;
+    assert_int_equal(lead(700), 0);
 }
 
 static void a_tie_keeps_the_leader_unless_its_proxy_is_local(void **state)
@@ -258,6 +283,8 @@ int main(void)
         TEST(the_member_that_serves_most_succeeds),
         TEST(without_a_report_there_is_no_gain),
         TEST(only_an_older_member_reports_in_the_status_exchange),
+        TEST(older_followers_that_cannot_report_take_over),
+        TEST(one_older_follower_that_cannot_report_does_not),
         TEST(a_tie_keeps_the_leader_unless_its_proxy_is_local),
         TEST(a_followers_own_proxy_counts_only_if_the_leader_has_none),
         TEST(any_member_that_can_lead_is_better_than_an_outage),
