@@ -225,6 +225,7 @@ make_job_operation(struct cb_rng *rng, const struct model *m, enum cb_op op)
     cb_buf_append(&tube, j->tube->name.ptr, j->tube->name.len);
     struct cb_command q = {.op = op, .id = j->id, .tube = keep(&tube)};
     q.count = percent(rng, 80) ? JSM_STATES_ALL : below(rng, 32);
+    q.count |= percent(rng, 30) ? CB_SEEN_RESERVES : 0;
     q.reserves = j->reserves + percent(rng, 10);
     q.kicks = j->kicks + percent(rng, 10);
     q.position = op == CB_OP_JOB_DELETE_REVISION ? model_revision(j) - percent(rng, 20) : 0;

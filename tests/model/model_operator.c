@@ -203,6 +203,10 @@ static struct cb_reply change_job(struct model *m, const struct cb_command *q)
          (j->reserves != q->reserves || model_is_released(j->holder)))) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
+    if (m->level >= JSM_LEVEL_KICK_ORDER && (q->count & CB_SEEN_RESERVES) != 0 &&
+        j->reserves != q->reserves) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
     if (q->op == CB_OP_JOB_DELETE_REVISION && !has_revision(j, q->position)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }

@@ -48,6 +48,9 @@ static inline bool cb_op_is_put(uint32_t op)
 /* A bit of `count` in JOB_DELETE, JOB_BURY and JOB_KICK that is no state's: the sender has seen the
  * job as a dead letter. Only then does a namespace's operation follow it into an outside tube. */
 #define CB_SEEN_AS_DEAD_LETTER 1U
+/* Another such bit: the job must have `reserves` in any state, so it has not run since it was seen.
+ * It has no effect below feature level 9. */
+#define CB_SEEN_RESERVES (1U << (CB_STATE_BURIED + 1))
 
 /* Fields that the operation does not have are 0. */
 struct cb_command {

@@ -149,6 +149,7 @@ bool ctl_action_list(struct ctl_action *a,
     bool ok =
         a->from != 0 || (prepare(a, q, &s) && ctl_queue_check_selection(q, &s, &row, &a->below_id));
     s.filter.below_id = a->below_id;
+    a->batch.skips_reruns = s.filter.failed.until_ms != 0; /* a new failure would be too late */
     struct listing l = {
         .action = a, .selection = &s, .queue = q, .is_in_namespace = q->targets->ns != NULL};
     ok = ok && (!s.filter.has_time || ctl_policies_read(q->leader, &l.policies)) &&

@@ -41,6 +41,7 @@ static struct cb_command command_for(const struct jobs_change *c, const struct s
     if (j->op != CB_OP_REDRIVE) {
         command.count = j->state != 0 ? 1U << j->state : any;
         command.count |= j->is_dead_letter ? CB_SEEN_AS_DEAD_LETTER : 0;
+        command.count |= c->skips_reruns ? CB_SEEN_RESERVES : 0;
         command.reserves = j->reserves;
     } else if (c->to != NULL) {
         command.note = cb_span_str(c->to);

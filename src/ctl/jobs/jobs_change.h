@@ -33,6 +33,7 @@ struct jobs_change {
     const char *to;   /* of a redrive; NULL: each job's origin, or else its own tube */
     enum { JOBS_LISTED, JOBS_OPENED, JOBS_BY_ID } source;
     bool force;             /* a single job may be reserved */
+    bool skips_reruns;      /* skips a job that was reserved since it was seen */
     uint64_t policies_seen; /* 1 + their version at the first check; keep it between batches */
 };
 

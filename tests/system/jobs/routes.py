@@ -80,7 +80,7 @@ def both_routes_have_the_same_effect(options, release=None):
 
 
 def older_releases_have_the_same_effect(options):
-    for release in releases.FIFTH, "b500893e":
+    for release in releases.FIFTH, releases.SIXTH, releases.SEVENTH:
         both_routes_have_the_same_effect(options, release)
 
 

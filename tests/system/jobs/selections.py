@@ -344,7 +344,7 @@ def by_age_and_by_id(options, release=None):
 
 
 def by_age_under_older_leaders(options):
-    for release in releases.FIFTH, releases.SIXTH:
+    for release in releases.FIFTH, releases.SIXTH, releases.SEVENTH:
         by_age_and_by_id(options, release)
 
 

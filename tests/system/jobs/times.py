@@ -14,9 +14,9 @@ MARGIN_S = 2  # the tool derives a job's times from a reply, which a loaded host
 
 def moment():
     """Returns a written time that separates what has happened from what follows."""
-    time.sleep(MARGIN_S)
+    time.sleep(MARGIN_S)  # an earlier event can appear later by this much
     text = datetime.datetime.now(datetime.timezone.utc).isoformat()
-    time.sleep(MARGIN_S / 4)
+    time.sleep(MARGIN_S / 4)  # and a later one slightly earlier
     return text
 
 
@@ -78,8 +78,26 @@ def by_the_last_failure(options, release=None):
 
 
 def under_older_leaders(options):
-    for release in releases.FOURTH, releases.FIFTH, releases.SIXTH:
+    for release in releases.FOURTH, releases.FIFTH, releases.SIXTH, releases.SEVENTH:
         by_the_last_failure(options, release)
+
+
+def a_job_that_fails_again_during_the_prompt(options):
+    def fail(job):
+        client.reserve_job(job)
+        client.release(job, delay=LONG_S)
+
+    with Cluster(options, "again", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_proxy)
+        until("feature level 9", 30, lambda: c.status("n1")["level"] >= 9)
+        jobs = [put(client, "mail") for _ in range(2)]
+        for job in jobs:
+            fail(job)
+        with tool.asking("This deletes 2 ", "clear", "mail", "--retrying", "--until", moment()) as (clear, agree):
+            fail(jobs[0])
+            agree()
+            equal(clear.wait(60), 0, "the exit status")
+        equal(listed(tool, "mail"), jobs[:1], "the remaining jobs")
 
 
 def a_backup_has_only_the_times_of_puts(options):
@@ -102,4 +120,5 @@ def a_backup_has_only_the_times_of_puts(options):
 
 
 if __name__ == "__main__":
-    testing.main([by_the_last_failure, under_older_leaders, a_backup_has_only_the_times_of_puts])
+    testing.main([by_the_last_failure, under_older_leaders, a_job_that_fails_again_during_the_prompt,
+                  a_backup_has_only_the_times_of_puts])

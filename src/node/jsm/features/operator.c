@@ -2,7 +2,7 @@
 
 #include "node/jsm/features/unique.h"
 
-static bool is_unchanged(const struct jsm_job *j, const struct cb_command *cmd)
+static bool is_unchanged(const struct jsm *m, const struct jsm_job *j, const struct cb_command *cmd)
 {
     enum cb_state state = jsm_job_state(j);
     if ((cmd->count & JSM_STATE_BIT(state)) == 0 || j->kicks != cmd->kicks ||
@@ -10,15 +10,18 @@ static bool is_unchanged(const struct jsm_job *j, const struct cb_command *cmd)
         (cmd->op == CB_OP_JOB_DELETE_REVISION && !jsm_unique_has_revision(j, cmd->position))) {
         return false;
     }
-    /* A bulk requeue has counted its jobs, and is about to make them ready. */
-    return state != CB_STATE_RESERVED ||
-           (j->reserves == cmd->reserves && jsm_bulk_requeue_of(j->holder) == NULL);
+    if (state == CB_STATE_RESERVED) {
+        /* A bulk requeue has counted its jobs, and is about to make them ready. */
+        return j->reserves == cmd->reserves && jsm_bulk_requeue_of(j->holder) == NULL;
+    }
+    return j->reserves == cmd->reserves || (cmd->count & CB_SEEN_RESERVES) == 0 ||
+           !jsm_has(m, JSM_RULE_SEEN_RESERVES);
 }
 
 struct cb_reply jsm_operator_change_job(struct jsm *m, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_get_materialized(m, cmd->id);
-    if (j == NULL || !is_unchanged(j, cmd)) {
+    if (j == NULL || !is_unchanged(m, j, cmd)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     if (cmd->op == CB_OP_JOB_DELETE || cmd->op == CB_OP_JOB_DELETE_REVISION) {

@@ -276,6 +276,10 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
     case CB_OP_JOB_KICK:
         c.reserves = name_job(l, &c, JSM_STATES_ALL);
         c.count = percent(l, 80) ? JSM_STATES_ALL : below(l, 32);
+        if (l->last_level >= jsm_rule_level(JSM_RULE_SEEN_RESERVES) && percent(l, 30)) {
+            c.count |= CB_SEEN_RESERVES;
+            c.reserves += percent(l, 50);
+        }
         break;
     case CB_OP_REDRIVE:
         (void)name_job(l, &c, JSM_STATE_BIT(percent(l, 50) ? CB_STATE_BURIED : CB_STATE_READY));

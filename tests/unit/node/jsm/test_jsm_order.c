@@ -303,6 +303,21 @@ static void an_operator_takes_only_the_reservation_that_it_saw(void **state)
     jsm_script_run(*state, "job 3 state=buried; c1> touch 3 => NOT_FOUND");
 }
 
+static void an_operator_can_skip_a_job_that_has_run_again(void **state)
+{
+    struct cb_command c = {.op = CB_OP_JOB_DELETE, .id = 1, .tube = cb_span_str("default"),
+                           .count = JSM_STATES_ALL | CB_SEEN_RESERVES};
+    jsm_script_run(*state,
+        "level 8\n" PUT("a") PUT("b") GETS("c1", "1 a") GETS("c1", "2 b")
+        "c1> release 1 5 9; c1> release 2 5 9");
+    assert_int_equal(operate(*state, c).code, CB_REPLY_DONE);
+    jsm_script_run(*state, "level 9");
+    c.id = 2;
+    assert_int_equal(operate(*state, c).code, CB_REPLY_REFUSED);
+    c.reserves = 1;
+    assert_int_equal(operate(*state, c).code, CB_REPLY_DONE);
+}
+
 static void a_restored_job_absorbs_no_put_while_its_worker_may_run(void **state)
 {
     struct cb_command load = {.op = CB_OP_LOAD_JOB, .token = 1, .position = 1, .id = 1, .ttr = 60,
@@ -363,6 +378,7 @@ int main(void)
         TEST(the_bodies_decide_which_job_is_newer),
         TEST(a_holders_put_a_bury_and_an_order_keep_the_job),
         TEST_WITHOUT_RELOAD(an_operator_takes_only_the_reservation_that_it_saw),
+        TEST_WITHOUT_RELOAD(an_operator_can_skip_a_job_that_has_run_again),
         TEST(a_restored_job_absorbs_no_put_while_its_worker_may_run),
         TEST(a_grant_is_repeated_only_while_it_holds),
         TEST(a_grant_from_before_an_upgrade_is_repeated_too),

@@ -46,7 +46,7 @@ static const struct {
     [6] = {400, 0xa34490aa66931bda, 0x481efa7705f91237},
     [7] = {420, 0x6459fa6c057d50d8, 0x5a7d11874ed8b3bc},
     [8] = {100, 0x7ff1c37a9afb33f3, 0xc78adb561dd3a883},
-    [9] = {40, 0xccacfc023237b77d, 0x5df4d194430f0dfd},
+    [9] = {40, 0xae7f242687e4e992, 0x2cde5db8f73a5f62},
 };
 
 #define FOLD(digest, ...)                                                                          \
@@ -123,14 +123,17 @@ static struct jsm *create_machine(const struct seeded_log *log, const struct jsm
     return m;
 }
 
-static struct digests run_log(uint32_t level, uint32_t seed, bool has_reads)
+enum extent { WHOLE, WITH_READS, BEFORE_RAISE };
+
+static struct digests run_log(uint32_t level, uint32_t seed, enum extent extent)
 {
+    bool has_reads = extent == WITH_READS;
     struct digests d = {0};
     struct seeded_log log;
     struct jsm_store store = {0};
     seeded_log_init(&log, seed, level, seed % 2 * ENTRIES * 3 / 4);
     struct jsm *m = create_machine(&log, &store);
-    for (uint32_t i = 1; i <= ENTRIES; i++) {
+    for (uint32_t i = 1; i <= (extent == BEFORE_RAISE ? log.raise_at : ENTRIES); i++) {
         uint64_t index;
         const struct jsm_entry entry = seeded_log_next(&log, m, &index);
         jsm_apply(m, index, &entry);
@@ -170,7 +173,7 @@ static void each_level_gives_its_recorded_results_and_records(void **state)
         uint32_t n_seeds = recorded[level].seeds > 0 ? recorded[level].seeds : SEEDS_MAX;
         assert_true(n_seeds <= SEEDS_MAX);
         for (uint32_t seed = 0; seed < n_seeds; seed++) {
-            const struct digests d = of_log[level][seed] = run_log(level, seed, false);
+            const struct digests d = of_log[level][seed] = run_log(level, seed, WHOLE);
             FOLD(all.results, d.results);
             FOLD(all.records, d.records);
         }
@@ -197,7 +200,7 @@ static bool is_noticed(enum jsm_rule rule, uint32_t level)
             if (seed % 2 != 0 && level == jsm_rule_level(rule)) {
                 continue; /* it begins below that level */
             }
-            const struct digests d = run_log(level, seed, false);
+            const struct digests d = run_log(level, seed, WHOLE);
             if (memcmp(&d, &of_log[level][seed], sizeof(d)) != 0) {
                 _exit(1);
             }
@@ -207,6 +210,21 @@ static bool is_noticed(enum jsm_rule rule, uint32_t level)
     int status;
     assert_int_equal(waitpid(child, &status, 0), child);
     return status != 0;
+}
+
+/* No earlier log has an input that is new with its rule. The logs of the rule's own feature level
+ * must then have that input before they reach the level. */
+static bool is_noticed_before_raise(enum jsm_rule rule)
+{
+    uint32_t level = jsm_rule_level(rule);
+    bool differs = false;
+    for (uint32_t seed = 1; seed < recorded[level].seeds && !differs; seed += 2) {
+        const struct digests right = run_log(level, seed, BEFORE_RAISE);
+        inverted = rule;
+        differs = run_log(level, seed, BEFORE_RAISE).results != right.results;
+        inverted = JSM_RULE_END;
+    }
+    return differs;
 }
 
 static void a_rule_that_begins_one_level_early_or_late_is_noticed(void **state)
@@ -219,7 +237,8 @@ static void a_rule_that_begins_one_level_early_or_late_is_noticed(void **state)
     unsigned n_missed = 0;
     for (enum jsm_rule rule = 0; rule < JSM_RULE_END; rule++) {
         for (uint32_t level = jsm_rule_level(rule) - 1; level <= jsm_rule_level(rule); level++) {
-            if (!is_noticed(rule, level)) {
+            bool has_new_input = rule == JSM_RULE_SEEN_RESERVES && level < jsm_rule_level(rule);
+            if (!(has_new_input ? is_noticed_before_raise(rule) : is_noticed(rule, level))) {
                 print_error("no log of feature level %u notices %s\n", level, names[rule]);
                 n_missed++;
             }
@@ -232,7 +251,7 @@ static void print_digests(uint32_t seeds)
 {
     for (uint32_t seed = 0; seed < seeds; seed++) {
         for (uint32_t level = JSM_LEVEL_FIRST; level <= JSM_LEVEL_MAX; level++) {
-            const struct digests d = run_log(level, seed, true);
+            const struct digests d = run_log(level, seed, WITH_READS);
             printf("level %u seed %u: results %016jx records %016jx reads %016jx\n", level, seed,
                    (uintmax_t)d.results, (uintmax_t)d.records, (uintmax_t)d.reads);
         }
