@@ -58,7 +58,7 @@ static void check_activities(struct check *c)
     FOREACH_TUBE(t, c->m)
     {
         CHECK(c, t->activity == NULL || t->activity->tube == t);
-        CHECK(c, t->groups != NULL || (t->n_held_back == 0 && t->n_limited == 0));
+        CHECK(c, t->groups != NULL || (t->n_held_back == 0 && t->n_closed == 0));
         if (t->activity != NULL) {
             check_block(&c->memory.jobs, sizeof(*t->activity) + t->activity->name_len);
             n++;
@@ -188,7 +188,7 @@ static void check_group(struct check *c, const struct jsm_group *g)
 static void check_groups_of(struct check *c, const struct jsm_groups *groups)
 {
     uint64_t n_jobs = 0, n_groups = 0, n_reserved = 0, n_throttled = 0;
-    uint64_t n_held_back = 0, n_limited = 0;
+    uint64_t n_held_back = 0, n_closed = 0, n_reopened = 0, n_before = 0;
     CB_LIST_FOREACH(it, &groups->all)
     {
         const struct jsm_group *g = CB_CONTAINER(it, struct jsm_group, link);
@@ -198,9 +198,14 @@ static void check_groups_of(struct check *c, const struct jsm_groups *groups)
         n_reserved += g->n_reserved;
         n_throttled += g->ready.len > 0 && g->rank.is_throttled;
         n_held_back += g->count.flow != JSM_GROUP_OPEN ? g->ready.len : 0;
-        n_limited += g->count.is_limited ? g->ready.len : 0;
+        n_closed += g->count.flow == JSM_GROUP_CLOSED ? g->ready.len : 0;
+        if (g->count.epoch != 0) {
+            n_reopened += g->count.epoch == g->tube->reopened_epoch ? g->ready.len : 0;
+            n_before += g->count.epoch + 1 == g->tube->reopened_epoch ? g->ready.len : 0;
+        }
     }
-    CHECK(c, n_held_back == groups->tube->n_held_back && n_limited == groups->tube->n_limited);
+    CHECK(c, n_held_back == groups->tube->n_held_back && n_closed == groups->tube->n_closed);
+    CHECK(c, n_reopened == groups->tube->n_reopened && n_before == groups->tube->n_reopened_before);
     CHECK(c, n_jobs > 0 && n_jobs == groups->n_jobs && n_groups == groups->by_size.len);
     CHECK(c, n_reserved == groups->n_reserved && n_throttled == groups->n_throttled);
     CHECK(c, (groups->n_stale > 0) == check_heap_has(&c->m->all_groups->stale, &groups->stale));

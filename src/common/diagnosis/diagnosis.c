@@ -146,11 +146,13 @@ static bool is_behind(const struct wire_tube_row *t)
            (t->reserved == 0 && diagnosis_idle_ms(t) >= DIAGNOSIS_LONG_WAIT_MS);
 }
 
+/* A run that only sets its job aside may be no failure, so it counts only if no job finishes. */
 static bool is_failing(const struct wire_tube_row *t)
 {
     const struct wire_tube_flow *f = &t->flow;
+    uint64_t certain = cb_excess(f->failures, t->progress.set_aside);
     bool is_most = UINT64_C(2) * f->failures > f->runs;
-    return (f->failures >= MANY_JOBS && is_most) ||
+    return (certain >= MANY_JOBS && is_most) ||
            (t->progress.failed_jobs >= MANY_JOBS && (is_most || f->runs < MANY_JOBS));
 }
 

@@ -136,6 +136,7 @@ static const struct wire_field progress_fields[] = {
     [14] = WIRE_FIELD(wire_tube_progress, expired_jobs),
     [15] = WIRE_FIELD(wire_tube_progress, last_cause),
     [16] = WIRE_FIELD(wire_tube_progress, is_worker_elsewhere),
+    [17] = WIRE_FIELD(wire_tube_progress, set_aside),
 };
 static const struct wire_table progress = WIRE_TABLE(tube_progress, progress_fields, NULL);
 

@@ -77,7 +77,7 @@ struct wire_tube_suspect {
 struct wire_tube_progress {
     uint64_t run_limit_ms, stopped_ms, backlog_ms, growing_ms, unfinished_ms, failing_ms;
     uint32_t longest_run_ms, backlog, backlog_rise, backlog_fall;
-    uint32_t postponed, expired, failed_jobs, expired_jobs, last_cause;
+    uint32_t postponed, expired, failed_jobs, expired_jobs, last_cause, set_aside;
     bool is_worker_elsewhere;
 };
 

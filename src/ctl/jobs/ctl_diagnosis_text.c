@@ -74,7 +74,7 @@ static void describe_failing(struct cb_buf *out, const struct wire_tube_row *t)
         cb_buf_printf(out, " %" PRIu32 " of the last minute's %" PRIu64 " runs failed",
                       t->flow.failures, cb_max(t->flow.runs, t->flow.failures));
     } else {
-        cb_buf_printf(out, " The last %" PRIu32 " jobs have failed, and none has finished",
+        cb_buf_printf(out, " The last %" PRIu32 " jobs have all failed their first run",
                       t->progress.failed_jobs);
     }
     cb_buf_printf(out, "%s%s.", cause != NULL ? "; last time, " : "", cause != NULL ? cause : "");
@@ -118,6 +118,17 @@ static void describe_blocker(struct cb_buf *out, const struct wire_tube_row *t)
     cb_buf_append_str(out, ".");
 }
 
+static const char *backlog_cause(const struct wire_tube_row *t)
+{
+    if (t->flow.is_overtaken) {
+        return ", while more urgent jobs overtake it";
+    }
+    bool is_elsewhere = t->flow.is_worker_active || t->progress.is_worker_elsewhere;
+    return t->flow.runs + t->reserved == 0 && is_elsewhere
+               ? ", while its worker serves another tube"
+               : "";
+}
+
 static void describe_backlog(struct cb_buf *out, const struct wire_tube_row *t)
 {
     int64_t growth = diagnosis_growth(t);
@@ -125,10 +136,7 @@ static void describe_backlog(struct cb_buf *out, const struct wire_tube_row *t)
                   ctl_text_time(diagnosis_backlog_age_ms(t) > 0 ? diagnosis_backlog_age_ms(t)
                                                                 : t->oldest_ready_ms)
                       .text,
-                  t->flow.is_overtaken ? ", while more urgent jobs overtake it"
-                  : t->flow.runs + t->reserved == 0 && t->flow.is_worker_active
-                      ? ", while its worker serves another tube"
-                      : "");
+                  backlog_cause(t));
     if (growth > 0) {
         cb_buf_printf(out, " The backlog grows by %" PRId64 " a minute.", growth);
     } else if (growth < 0 && !t->flow.is_overtaken) {

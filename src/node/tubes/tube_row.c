@@ -130,6 +130,7 @@ static void fill_runs(struct wire_tube_row *row, const struct jsm_activity_view 
     row->activity = activity_of(a);
     row->flow.runs = a->minute.runs;
     row->flow.failures = a->minute.failures;
+    p->set_aside = a->minute.set_aside;
     p->postponed = a->minute.postponed;
     p->expired = a->minute.expired;
     p->longest_run_ms = a->progress.longest_run_ms;

@@ -191,6 +191,7 @@ static struct jsm_minute_view view_minute(const struct jsm_activity *a, uint32_t
             cb_min(cb_excess(60 + JSM_SLICE_S - s->first_s % JSM_SLICE_S, age_s + 1), JSM_SLICE_S);
         v.runs += share_of(s->runs, inside_s);
         v.failures += share_of(s->failures, inside_s);
+        v.set_aside += share_of(s->set_aside, inside_s);
         v.postponed += share_of(s->postponed, inside_s);
         v.expired += share_of(s->expired, inside_s);
         v.max_pri = (uint32_t)cb_max(v.max_pri, inside_s > 0 ? s->max_pri : 0);
@@ -346,7 +347,12 @@ void jsm_activity_job_returns(const struct jsm_job *j, uint32_t cause)
     struct jsm_activity *a = j->tube->activity;
     if (has_failed) {
         uint32_t now_s = (uint32_t)(j->tube->machine->now_ns / CB_NS_PER_S);
-        jsm_progress_run_fails(j, cause, view_minute(a, now_s).failures - 1);
+        /* Workers also repeat a job this way, or bury it while they work. */
+        bool is_set_aside = cause == CB_CAUSE_BURY || (cause == CB_FAILURE_RELEASE && j->delay > 0);
+        current_slice(j->tube)->set_aside += is_set_aside && !jsm_activity_has_error(j);
+        const struct jsm_minute_view minute = view_minute(a, now_s);
+        jsm_progress_run_fails(j, cause,
+                               (uint32_t)cb_excess(minute.failures, minute.set_aside + 1));
     } else {
         current_slice(j->tube)->postponed++;
     }

@@ -28,7 +28,7 @@ struct jsm_period {
 struct jsm_slice {
     uint32_t first_s, ready; /* the time of its first event, and the ready jobs then */
     uint32_t level;          /* and jsm_activity_level */
-    uint32_t runs, failures, postponed, expired, max_pri;
+    uint32_t runs, failures, set_aside, postponed, expired, max_pri;
 };
 
 /* Events of one kind, between which too few jobs have finished. */
@@ -61,9 +61,10 @@ enum jsm_group_flow {
 
 /* How a group is counted in its tube's sums. */
 struct jsm_group_count {
-    uint32_t ready, limited_until_s;
+    uint64_t limited_ns; /* while it is closed, since when; otherwise until when it counts so */
+    uint32_t ready;
+    uint32_t epoch; /* in which its jobs were counted as those of a reopened group; 0: none */
     uint8_t flow;
-    bool is_limited;
 };
 
 struct jsm_activity {

@@ -11,8 +11,11 @@
 #define GENERATION_RUNS 100
 /* No run is overdue sooner. A worker that is started each minute returns within this time. */
 #define RUN_LIMIT_MIN_MS 90000
+/* No run is known in a new tube, or after a restart. A backlog that has grown for this long then
+ * shows that runs should be shorter. */
+#define GROWING_RUN_LIMIT_MS 240000
 /* Limits the tubes that one worker's run excuses, and so the cost of a reserve. */
-#define EXCUSED_WATCHES_MAX 16
+#define EXCUSED_WATCHES_MAX 256
 /* A backlog that gains fewer jobs in a minute has stopped growing. */
 #define GROWTH_MIN 5
 /* A series of expiries ends once this many jobs have finished for each. */
@@ -113,8 +116,10 @@ void jsm_progress_job_finishes(struct jsm_progress *p, uint64_t now_ns, bool end
     if (p->expiry_credit == 0) {
         p->expiries.count = 0;
     }
-    if (ends_run) { /* a delete after the TTR follows a failure */
+    if (ends_run || p->last_cause == CB_CAUSE_BURY) { /* unlike a delete after the TTR */
         p->failures.count = 0;
+    }
+    if (ends_run) {
         count_known_run(p, p->finished_s);
         jsm_progress_learn_run(p, p->last_run_ns);
     }
@@ -171,23 +176,64 @@ void jsm_progress_sample(struct jsm_progress *p, uint64_t now_ns, uint32_t level
     p->next_sample_ns = (uint64_t)(now_s / JSM_SLICE_S + 1) * JSM_SLICE_S * CB_NS_PER_S;
 }
 
+/* ---- limited groups ---- */
+
+/* A group that reopens stays out of the backlog for as long as it was closed, up to JSM_RECENT_S.
+ * So a rate keeps it out for good, but short retries do not. Returns true if it is out now. */
+static bool update_limited(struct jsm_group_count *g, enum jsm_group_flow flow, uint64_t now_ns)
+{
+    bool is_closed = flow == JSM_GROUP_CLOSED;
+    if (is_closed && g->flow != JSM_GROUP_CLOSED) {
+        g->limited_ns = cb_excess(now_ns, cb_excess(g->limited_ns, now_ns));
+    } else if (!is_closed && g->flow == JSM_GROUP_CLOSED) {
+        g->limited_ns = now_ns + cb_min(now_ns - g->limited_ns, JSM_RECENT_S * CB_NS_PER_S);
+    }
+    return is_closed || now_ns < g->limited_ns;
+}
+
+/* A starved group never changes, so nothing would count it again. The sums of reopened groups
+ * therefore lapse after two epochs. */
+static uint32_t epoch_of(uint64_t now_ns)
+{
+    return seconds_of(now_ns) / JSM_RECENT_S + 2;
+}
+
+static uint32_t reopened_in(const struct jsm_tube *t, uint32_t epoch)
+{
+    if (epoch == t->reopened_epoch) {
+        return t->n_reopened;
+    }
+    return epoch + 1 == t->reopened_epoch ? t->n_reopened_before : 0;
+}
+
+static void
+count_reopened(struct jsm_tube *t, struct jsm_group_count *g, uint32_t ready, bool is_reopened)
+{
+    uint32_t epoch = epoch_of(t->machine->now_ns);
+    t->n_reopened_before = reopened_in(t, epoch - 1) - (g->epoch == epoch - 1 ? g->ready : 0);
+    t->n_reopened = reopened_in(t, epoch) - (g->epoch == epoch ? g->ready : 0);
+    t->n_reopened += is_reopened ? ready : 0;
+    t->reopened_epoch = epoch;
+    g->epoch = is_reopened ? epoch : 0;
+}
+
 void jsm_activity_count_group(struct jsm_tube *t,
                               struct jsm_group_count *g,
                               uint32_t ready,
                               enum jsm_group_flow flow)
 {
-    uint32_t now_s = now_s_of(t);
-    if (flow == JSM_GROUP_CLOSED || g->flow == JSM_GROUP_CLOSED) {
-        g->limited_until_s = now_s + JSM_RECENT_S;
+    bool is_limited = update_limited(g, flow, t->machine->now_ns);
+    bool is_reopened = is_limited && flow != JSM_GROUP_CLOSED;
+    if (is_reopened || g->epoch != 0) {
+        count_reopened(t, g, ready, is_reopened);
     }
-    bool is_limited = now_s < g->limited_until_s;
     t->limited_change += is_limited ? ready - g->ready : 0;
-    t->n_limited += (is_limited ? ready : 0) - (g->is_limited ? g->ready : 0);
+    t->n_closed +=
+        (flow == JSM_GROUP_CLOSED ? ready : 0) - (g->flow == JSM_GROUP_CLOSED ? g->ready : 0);
     t->n_held_back +=
         (flow != JSM_GROUP_OPEN ? ready : 0) - (g->flow != JSM_GROUP_OPEN ? g->ready : 0);
     g->ready = ready;
     g->flow = (uint8_t)flow;
-    g->is_limited = is_limited;
 }
 
 /* ---- reading ---- */
@@ -229,10 +275,11 @@ struct jsm_backlog_view jsm_read_backlog(const struct jsm *m, uint32_t place, ui
     CB_ASSERT(place < m->n_tubes);
     const struct jsm_tube *t = m->tubes[place];
     uint64_t now_ns = m->now_ns + elapsed_ns;
+    uint32_t epoch = epoch_of(now_ns);
     struct jsm_backlog_view v = {
         .run_limit_ms = run_limit_ms(t->activity),
         .held_back = t->n_held_back,
-        .limited = t->n_limited,
+        .limited = t->n_closed + reopened_in(t, epoch) + reopened_in(t, epoch - 1),
         .is_worker_elsewhere =
             t->n_ready > 0 && t->n_reserved == 0 && is_worker_elsewhere(t, now_ns),
     };
@@ -241,6 +288,9 @@ struct jsm_backlog_view jsm_read_backlog(const struct jsm *m, uint32_t place, ui
         v.level = jsm_activity_level(t);
         v.growth = growth_of(p, v.level, seconds_of(now_ns));
         v.growing_s = v.growth >= GROWTH_MIN ? seconds_of(now_ns) - p->growing_s : 0;
+        if (p->known_runs == 0 && v.growing_s * MS_PER_S >= GROWING_RUN_LIMIT_MS) {
+            v.run_limit_ms = GROWING_RUN_LIMIT_MS;
+        }
     }
     return v;
 }
