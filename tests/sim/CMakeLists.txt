@@ -30,6 +30,7 @@ endif()
 add_executable(coolbeans-sim
   sim_app.c sim_app_neighbor.c sim_app_producer.c sim_app_sequence.c sim_app_tool.c sim_app_worker.c sim_apps.c
   sim_seen_attempts.c sim_seen_effects.c sim_seen_groups.c sim_seen_puts.c
+  sim_age.c
   sim_answers.c sim_args.c sim_call.c sim_calm.c sim_catch_up.c sim_check.c sim_clock.c sim_conn.c sim_faults.c
   sim_faults_moments.c sim_faults_net.c sim_job_changes.c sim_lasting.c sim_leave.c sim_limits.c sim_main.c sim_members.c
   sim_firewall.c sim_flood.c sim_members_moments.c sim_node.c sim_notice.c

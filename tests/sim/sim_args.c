@@ -27,6 +27,8 @@ const char sim_args_usage[] =
     "  --catch-up     every seed kills members while followers have a backlog\n"
     "  --firewall     every seed blocks gRPC between some hosts\n"
     "  --early-delete every seed's proxies have that option, instead of one in three\n"
+    "  --aged         every seed's numbers begin near 2^31 or 2^32, instead of one in four\n"
+    "  --young        no seed's numbers do\n"
     "  --json FILE    writes what was counted\n"
     "  --digests      prints the digest of each seed\n"
     "  --stop-at-first ends a series at the first seed that fails\n"
@@ -68,6 +70,8 @@ static const struct {
     {"catch-up", FLAG, AT(has_catch_up)},
     {"firewall", FLAG, AT(has_firewall)},
     {"resets", FLAG, AT(has_resets)},
+    {"aged", FLAG, AT(is_aged)},
+    {"young", FLAG, AT(is_young)},
     {"history", TEXT, AT(history)},
     {"here", FLAG, AT(is_here)},
 };
@@ -157,5 +161,6 @@ bool sim_args_parse(struct sim_args *a, int argc, char **argv)
         a->count = a->jobs = 1;
         a->seconds = 0;
     }
-    return optind == argc && a->jobs >= 1 && a->jobs <= SIM_JOBS_MAX;
+    return optind == argc && a->jobs >= 1 && a->jobs <= SIM_JOBS_MAX &&
+           !(a->is_aged && a->is_young);
 }

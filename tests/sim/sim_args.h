@@ -19,6 +19,7 @@ struct sim_args {
     bool has_policies, has_apps;                                     /* in every seed */
     bool has_small_disks, has_small_limits, has_resets, has_members; /* in every seed */
     bool has_early_delete, has_lasting, has_catch_up, has_firewall;
+    bool is_aged, is_young; /* in every seed */
     const char *history, *json, *seeds_file;
     bool prints_digests;
 };

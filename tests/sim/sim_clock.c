@@ -40,11 +40,11 @@ static void begun(struct sim *s, uint64_t term, uint64_t stamp_ns)
               s->clock_lost_ns / CB_NS_PER_MS);
 }
 
-/* It began at 0, with the first leader; so a stamp is at most the time of the simulation, whatever
- * wall clocks do, or time that never was has passed for the cluster. */
+/* It began at the seed's age, with the first leader; so the time since then is at most that of the
+ * simulation, whatever wall clocks do, or time that never was has passed for the cluster. */
 void sim_clock_stamped(struct sim *s, uint64_t term, const struct jsm *machine)
 {
-    uint64_t now = sim_now(s), stamp_ns = jsm_stamp_ns(machine);
+    uint64_t now = sim_now(s), stamp_ns = jsm_stamp_ns(machine) - s->options.age.stamp_ns;
     uint64_t most = now + s->clock_ahead_ns - s->clock_lost_ns;
     most += sim_has(s, SIM_FAULT_CLOCK) ? now / 1000 * DRIFT_PER_MILLE : 0;
     s->stamped_ns = now;

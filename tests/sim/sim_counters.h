@@ -153,6 +153,13 @@
     X(clocks_begun_late, "times the cluster's clock began anew and had lost a second or more")     \
     X(clocks_by_wall, "times that wall clocks, put forward, led the cluster's clock ahead")        \
     X(clocks_late_ms, "milliseconds that the clusters' clocks had lost at the end")                \
+    X(aged_indexes, "runs whose log index passed 2^31 or 2^32 during the faults")                  \
+    X(aged_job_ids, "the same for job ids")                                                        \
+    X(aged_sequences, "the same for sequence numbers")                                             \
+    X(aged_requests, "the same for a session's request numbers")                                   \
+    X(aged_results, "the same for a session's result numbers")                                     \
+    X(aged_clocks, "the same for the cluster's clock, in milliseconds")                            \
+    X(aged_uptimes, "the same for a node's uptime, in milliseconds")                               \
     X(torn_appends, "appends torn by a crash")                                                     \
     X(store_crashes_early, "crashes before a commit of the store that was under way")              \
     X(store_crashes_late, "crashes after a commit of the store, before it was told")               \

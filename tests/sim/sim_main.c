@@ -15,6 +15,7 @@
 
 #include "common/base/cb_mem.h"
 #include "history/history_check.h"
+#include "sim/sim_age.h"
 #include "sim/sim_args.h"
 
 #define SEED_CPU_MAX_S 120
@@ -130,6 +131,9 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
         sim_options_use_catch_up(&o);
     } else if (a->has_firewall || (!a->has_lasting && seed % 10 >= 6)) {
         sim_options_use_firewall(&o);
+    }
+    if (a->is_aged || (o.draws_aged && !a->is_young)) {
+        sim_age_draw(&o);
     }
     sim_upgrade_draw(&o);
     reduce(a, &o);

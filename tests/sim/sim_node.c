@@ -6,6 +6,7 @@
 
 #include "common/base/cb_mem.h"
 #include "sim/sim.h"
+#include "sim/sim_age.h"
 
 #define TURN_MAX_NS 200000 /* from an event to the end of the loop's turn */
 #define WORK_NS (20 * CB_NS_PER_MS)
@@ -305,6 +306,9 @@ static void watch(void *data, const struct replica_entry *e, const struct jsm *m
     if (n->sim->resets != NULL) {
         sim_note(n->sim, n->id, jsm_log_digest(machine));
         sim_resets_applied(n, e, machine);
+        if (e != NULL) {
+            sim_age_applied(n, false);
+        }
         return;
     }
     if (e == NULL) {
@@ -318,6 +322,7 @@ static void watch(void *data, const struct replica_entry *e, const struct jsm *m
             (unsigned long long)e->term);
     bool is_first = e->index > sim_oracle_index(n->sim->oracle);
     sim_oracle_applied(n->sim->oracle, n->id, e->index, e->term, e->bytes, machine);
+    sim_age_applied(n, is_first);
     sim_limits_applied(n, e->bytes, machine);
     sim_flood_applied(n, e, machine);
     if (is_first) {
@@ -373,6 +378,7 @@ static void make_core(struct sim_node *n)
     };
     n->core = members_create_core(n->members, &config, &env);
     core_watch(n->core, watch, n);
+    sim_age_loaded(n);
     sim_flood_loaded(n);
     if (n->sim->resets != NULL) {
         sim_resets_loaded(n, core_machine(n->core));
@@ -401,7 +407,7 @@ static void make_replica(struct sim_node *n)
     c.segment_size = SEGMENT_SIZE;
     core_replica_events(n->core, &events);
     if (must_bootstrap(n)) {
-        replica_bootstrap(env.disk, &c);
+        sim_age_bootstrap(n, &c);
     }
     n->has_log = true;
     n->replica = replica_create(&c, &events, &env, &n->fake->io);
@@ -627,7 +633,8 @@ void sim_node_init(struct sim *s, uint64_t id)
     snprintf(n->fake->address, sizeof n->fake->address, "n%u:2", (unsigned)id);
     n->fake->process.after = after_event;
     n->fake->process.after_ctx = n;
-    n->fake->process.clock_offset_ns = sim_between(s, 0, 100 * CB_NS_PER_S);
+    n->fake->process.clock_offset_ns =
+        s->options.age.uptime_ns + sim_between(s, 0, SIM_UPTIME_SPREAD_NS);
     n->wall_offset_ns = (int64_t)(SIM_WALL_START_NS - n->fake->process.clock_offset_ns);
     if (sim_has(s, SIM_FAULT_CLOCK)) {
         n->fake->process.drift_ppm = (int64_t)sim_between(s, 0, 60000) - 30000;

@@ -232,6 +232,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
     o->has_early_delete = cb_rng_chance(&rng, 1, 3);
     o->draws_lasting = cb_rng_chance(&rng, 2, 3);
     o->changes_max = (uint32_t[]){0, 0, 8, 32}[cb_rng_below(&rng, 4)];
+    o->draws_aged = cb_rng_chance(&rng, 1, 4);
 }
 
 void sim_options_print(const struct sim_options *o)
@@ -271,6 +272,9 @@ void sim_options_print(const struct sim_options *o)
         printf("; a firewall");
     } else if (o->has_lasting) {
         printf("; %s", o->has_catch_up ? "followers catch up" : "a degradation stays");
+    }
+    if (o->is_aged) {
+        printf("; aged");
     }
     if (o->old_level != 0) {
         printf("; old members have feature level %u", o->old_level);

@@ -54,6 +54,17 @@ enum sim_fault {
         SIM_FAULT_COUNT
 };
 
+/* A host's uptime at the start of a run is up to this much above sim_age.uptime_ns. */
+#define SIM_UPTIME_SPREAD_NS (100 * CB_NS_PER_S)
+
+/* What a cluster has used up before its run begins. */
+struct sim_age {
+    uint64_t index, job_id;
+    uint64_t seq;    /* the state machine's sequence numbers and tube ids */
+    uint64_t number; /* each session's requests and results */
+    uint64_t stamp_ns, uptime_ns;
+};
+
 struct sim_options {
     uint64_t seed;
     uint32_t faults; /* bits of enum sim_fault */
@@ -96,6 +107,9 @@ struct sim_options {
     bool has_freeze;   /* that is a frozen proxy, so many jobs need a loan of memory */
     bool has_catch_up; /* instead, members fail beside a follower with a backlog (sim_catch_up.c) */
     bool has_firewall; /* instead, gRPC is blocked between some hosts (sim_firewall.h) */
+    bool draws_aged;
+    bool is_aged; /* see sim_age.h; otherwise `age` is all 0 */
+    struct sim_age age;
     bool draws_resets;
     bool has_resets;     /* of disks (sim_resets.c); there are no clients then */
     bool has_apps;       /* applications (sim_app.h) run instead of the random clients */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "sim/sim.h"
+#include "sim/sim_age.h"
 #include "sim/sim_leave.h"
 #include "sim/sim_reach.h"
 
@@ -298,6 +299,7 @@ static void create_engine(struct sim_proxy *p, uint64_t cluster)
     p->timer.at_ns = UINT64_MAX;
     p->engine = engine_create(&config, &ops, sim_proxy_now(p));
     engine_set_early_delete(p->engine, s->options.has_early_delete);
+    sim_age_proxy(p);
 }
 
 void sim_proxy_boot(struct sim_proxy *p)
@@ -337,7 +339,7 @@ void sim_proxy_init(struct sim *s, uint32_t number)
     fake_process_init(&p->process, s->world);
     p->process.after = after_event;
     p->process.after_ctx = p;
-    p->process.clock_offset_ns = sim_between(s, 0, 100 * CB_NS_PER_S);
+    p->process.clock_offset_ns = s->options.age.uptime_ns + sim_between(s, 0, SIM_UPTIME_SPREAD_NS);
     if (sim_has(s, SIM_FAULT_CLOCK)) {
         p->process.drift_ppm = (int64_t)sim_between(s, 0, 60000) - 30000;
     }

@@ -11,6 +11,7 @@
 #include "common/sys/cb_log.h"
 #include "proxy/engine/engine_handover.h"
 #include "sim/sim.h"
+#include "sim/sim_age.h"
 #include "sim/sim_catch_up.h"
 #include "sim/sim_firewall.h"
 #include "sim/sim_lasting.h"
@@ -142,6 +143,7 @@ static void make_world(struct sim *s)
     s->history = history_create();
     s->shared = sim_client_shared_create(s->history);
     sim_check_start(s);
+    sim_age_start(s);
     sim_calm_start(s);
     sim_apps_start(s);
 }
