@@ -2,6 +2,9 @@
 add_library(slow_disk MODULE slow_disk.c)
 set_target_properties(slow_disk PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 target_link_libraries(slow_disk PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
+add_library(heap_in_use MODULE heap_in_use.c)
+set_target_properties(heap_in_use PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+target_link_libraries(heap_in_use PRIVATE cb_warnings)
 
 cb_system_test(stalls e2e)
 cb_system_test(capacity long)
@@ -14,6 +17,7 @@ cb_system_test(full_disk_fetch long SCRIPT full_disk.py TIMEOUT 600 ARGS a_membe
 cb_system_test(full_disk_cow long)
 cb_system_test(scrub e2e)
 cb_system_test(idle long TIMEOUT 900)
+cb_system_test(heap long TIMEOUT 900)
 cb_system_test(figures long TIMEOUT 1800)
 cb_system_test(floods long TIMEOUT 1800)
 cb_system_test(neighbor long TIMEOUT 900)
