@@ -164,12 +164,6 @@ static enum store_result op_load(struct store *base,
     return store_load(of(base)->inner, fn, data, meta, err);
 }
 
-static enum store_result
-op_read(struct store *base, struct cb_span key, struct cb_buf *out, struct store_error *err)
-{
-    return store_read(of(base)->inner, key, out, err);
-}
-
 static enum store_result op_read_many(struct store *base,
                                       const struct cb_span *keys,
                                       size_t n,
@@ -375,7 +369,6 @@ static const struct store_ops ops = {
     .pending_bytes = op_pending_bytes,
     .is_full = op_is_full,
     .load = op_load,
-    .read = op_read,
     .read_many = op_read_many,
     .set_local = op_set_local,
     .get_local = op_get_local,

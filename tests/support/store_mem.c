@@ -243,23 +243,6 @@ static enum store_result mem_load(struct store *base,
     return load_state(&of(base)->disk->present, fn, data, meta, err);
 }
 
-static enum store_result
-get(const struct mem_table *t, struct cb_span key, struct cb_buf *out, struct store_error *err)
-{
-    const struct mem_record *r = mem_table_find(t, key);
-    if (r == NULL) {
-        return store_fail(err, STORE_NOT_FOUND, "no such record");
-    }
-    cb_buf_append(out, r->value.ptr, r->value.len);
-    return STORE_OK;
-}
-
-static enum store_result
-mem_read(struct store *base, struct cb_span key, struct cb_buf *out, struct store_error *err)
-{
-    return get(&of(base)->disk->present.records, key, out, err);
-}
-
 static enum store_result mem_read_many(struct store *base,
                                        const struct cb_span *keys,
                                        size_t n,
@@ -289,7 +272,12 @@ mem_set_local(struct store *base, const char *name, struct cb_span value, struct
 static enum store_result
 mem_get_local(struct store *base, const char *name, struct cb_buf *out, struct store_error *err)
 {
-    return get(&of(base)->disk->locals, cb_span_str(name), out, err);
+    const struct mem_record *r = mem_table_find(&of(base)->disk->locals, cb_span_str(name));
+    if (r == NULL) {
+        return store_fail(err, STORE_NOT_FOUND, "no such record");
+    }
+    cb_buf_append(out, r->value.ptr, r->value.len);
+    return STORE_OK;
 }
 
 /* The whole dump, made at the open. */
@@ -513,7 +501,6 @@ static const struct store_ops mem_ops = {
     .pending_bytes = mem_pending_bytes,
     .is_full = mem_is_full,
     .load = mem_load,
-    .read = mem_read,
     .read_many = mem_read_many,
     .set_local = mem_set_local,
     .get_local = mem_get_local,

@@ -75,13 +75,6 @@ enum store_result store_load(struct store *s,
     return s->ops->load(s, load_record, &l, meta, err);
 }
 
-enum store_result
-store_read(struct store *s, struct cb_span key, struct cb_buf *out, struct store_error *err)
-{
-    check_key(key);
-    return s->ops->read(s, key, out, err);
-}
-
 enum store_result store_read_many(struct store *s,
                                   const struct cb_span *keys,
                                   size_t n,

@@ -12,9 +12,8 @@
  * Does not: interpret keys or values, keep any of them in memory, or block the loop (but see
  *           "start" and "swap" below).
  * Threads:  store_commit, store_swap and store_close: the loop. store_durable, store_pending_bytes,
- *           store_is_full, store_read, store_read_many, store_copy_open: any. A copy: any, one at a
- *           time. store_incoming_*, store_load_incoming, store_discard_incoming: any, one at a
- *           time.
+ *           store_is_full, store_read_many, store_copy_open: any. A copy: any, one at a time.
+ *           store_incoming_*, store_load_incoming, store_discard_incoming: any, one at a time.
  *           `notify` is called on the store's own thread.
  * Errors:   a store_result with a sentence in a store_error. A commit has no error: a full disk is
  *           waited out (design D9), everything else that the disk refuses ends the process. */
@@ -54,10 +53,6 @@ struct store_ops {
                               store_record_fn fn,
                               void *data,
                               struct store_meta *meta,
-                              struct store_error *err);
-    enum store_result (*read)(struct store *s,
-                              struct cb_span key,
-                              struct cb_buf *out,
                               struct store_error *err);
     enum store_result (*read_many)(struct store *s,
                                    const struct cb_span *keys,
@@ -151,10 +146,6 @@ CB_MUST_USE enum store_result store_load(struct store *s,
                                          void *data,
                                          struct store_meta *meta,
                                          struct store_error *err);
-/* Appends the durable value of `key` to `out`. STORE_NOT_FOUND, STORE_CORRUPT: `out` is unchanged.
- */
-CB_MUST_USE enum store_result
-store_read(struct store *s, struct cb_span key, struct cb_buf *out, struct store_error *err);
 
 /* The durable values of `n` keys, all of one moment, in the order given; each is verified. After
  * anything but STORE_OK nothing of what `fn` has been given may be used. */

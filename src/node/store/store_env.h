@@ -104,10 +104,6 @@ CB_MUST_USE enum store_result store_env_scan_after(struct store_env *e,
                                                    store_record_fn fn,
                                                    void *data,
                                                    struct store_error *err);
-CB_MUST_USE enum store_result store_env_read(struct store_env *e,
-                                             struct cb_span key,
-                                             struct cb_buf *out,
-                                             struct store_error *err);
 /* From one read transaction; see store_read_many. */
 CB_MUST_USE enum store_result store_env_read_many(struct store_env *e,
                                                   const struct cb_span *keys,

@@ -136,11 +136,8 @@ static enum store_result get_value(struct store_env *e,
     return STORE_OK;
 }
 
-static enum store_result read_value(struct store_env *e,
-                                    const MDB_dbi *dbi,
-                                    struct cb_span key,
-                                    struct cb_buf *out,
-                                    struct store_error *err)
+static enum store_result
+read_local(struct store_env *e, struct cb_span key, struct cb_buf *out, struct store_error *err)
 {
     MDB_txn *txn;
     struct store_env_value value = {0};
@@ -148,7 +145,7 @@ static enum store_result read_value(struct store_env *e,
     if (result != STORE_OK) {
         return result;
     }
-    result = get_value(e, txn, *dbi, key, &value, err);
+    result = get_value(e, txn, e->node, key, &value, err);
     if (result == STORE_OK) {
         cb_buf_append(out, value.bytes.ptr, value.bytes.len);
     }
@@ -193,12 +190,6 @@ enum store_result store_env_read_many(struct store_env *e,
     return result;
 }
 
-enum store_result
-store_env_read(struct store_env *e, struct cb_span key, struct cb_buf *out, struct store_error *err)
-{
-    return read_value(e, &e->records, key, out, err);
-}
-
 enum store_result store_env_get_local(struct store_env *e,
                                       const char *name,
                                       struct cb_buf *out,
@@ -206,7 +197,7 @@ enum store_result store_env_get_local(struct store_env *e,
 {
     struct cb_buf key = CB_BUF_NULL;
     cb_buf_printf(&key, STORE_LOCAL_PREFIX "%s", name);
-    enum store_result result = read_value(e, &e->node, cb_buf_span(&key), out, err);
+    enum store_result result = read_local(e, cb_buf_span(&key), out, err);
     cb_buf_fini(&key);
     return result;
 }

@@ -143,18 +143,6 @@ static enum store_result lmdb_load(struct store *base,
     return result;
 }
 
-static enum store_result
-lmdb_read(struct store *base, struct cb_span key, struct cb_buf *out, struct store_error *err)
-{
-    struct store_env *e = lmdb_env_take(lmdb_of(base));
-    struct store_guard guard;
-    store_guard_begin(&guard, lmdb_of(base)->dir.path);
-    enum store_result result = store_env_read(e, key, out, err);
-    store_guard_end(&guard);
-    store_env_unref(e);
-    return result;
-}
-
 static enum store_result lmdb_read_many(struct store *base,
                                         const struct cb_span *keys,
                                         size_t n,
@@ -220,7 +208,6 @@ static const struct store_ops lmdb_ops = {
     .pending_bytes = lmdb_pending_bytes,
     .is_full = lmdb_is_full,
     .load = lmdb_load,
-    .read = lmdb_read,
     .read_many = lmdb_read_many,
     .set_local = lmdb_set_local,
     .get_local = lmdb_get_local,

@@ -151,6 +151,24 @@ void rig_assert_contents(struct rig *r, const char *expected)
     cb_buf_fini(&found);
 }
 
+struct reading {
+    struct cb_buf *out;
+    bool is_found;
+};
+
+static void on_value(void *data, CB_UNUSED size_t i, bool is_found, struct cb_span value)
+{
+    struct reading *x = data;
+    x->is_found = is_found;
+    cb_buf_append(x->out, value.ptr, value.len);
+}
+
+bool rig_read(struct store *s, struct cb_span key, struct cb_buf *out)
+{
+    struct reading x = {.out = out};
+    return store_read_many(s, &key, 1, on_value, &x, NULL) == STORE_OK && x.is_found;
+}
+
 enum store_result rig_dump(struct store *s, struct cb_buf *out, struct store_error *err)
 {
     struct store_copy *c;

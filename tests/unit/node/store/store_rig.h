@@ -69,6 +69,9 @@ void rig_assert_contents(struct rig *r, const char *expected);
 /* A record_fn that appends "key=value;" to a cb_buf. */
 bool rig_append_record(void *data, struct cb_span key, struct cb_span value);
 
+/* Appends the value of one key to `out`. Returns false if the read fails, or finds none. */
+bool rig_read(struct store *s, struct cb_span key, struct cb_buf *out);
+
 /* The whole state, as a copy gives it. */
 enum store_result rig_dump(struct store *s, struct cb_buf *out, struct store_error *err);
 /* An incoming state, fed in parts of `size` bytes, 0: in one. STORE_BAD_DUMP and no incoming state

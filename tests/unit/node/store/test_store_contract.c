@@ -119,26 +119,11 @@ static void test_largest_key_and_value(void **state)
     store_batch_put(b, cb_span(key, sizeof(key)), cb_span(value, CB_STORE_VALUE_MAX));
     store_commit(r.store, b, &(struct store_meta){.index = 1});
     rig_wait(&r, 1);
-    assert_int_equal(store_read(r.store, cb_span(key, sizeof(key)), &found, NULL), STORE_OK);
+    assert_true(rig_read(r.store, cb_span(key, sizeof(key)), &found));
     assert_int_equal(cb_buf_len(&found), CB_STORE_VALUE_MAX);
     assert_memory_equal(cb_buf_span(&found).ptr, value, CB_STORE_VALUE_MAX);
     cb_buf_fini(&found);
     cb_free(value);
-    rig_fini(&r);
-}
-
-static void test_read_of_one_record(void **state)
-{
-    struct rig r;
-    struct cb_buf out = CB_BUF_NULL;
-    start(&r, state);
-    rig_put(&r, 1, "a", "1");
-    rig_wait(&r, 1);
-    cb_buf_append_str(&out, "before ");
-    assert_int_equal(store_read(r.store, cb_span_str("a"), &out, NULL), STORE_OK);
-    assert_int_equal(store_read(r.store, cb_span_str("b"), &out, NULL), STORE_NOT_FOUND);
-    assert_true(cb_span_eq(cb_buf_span(&out), cb_span_str("before 1")));
-    cb_buf_fini(&out);
     rig_fini(&r);
 }
 
@@ -336,12 +321,17 @@ static void test_broken_dump_changes_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BOTH(test_new_store_is_empty),           BOTH(test_committed_is_there_after_reopen),
-        BOTH(test_later_operation_wins),         BOTH(test_empty_batch_moves_the_meta_record),
-        BOTH(test_close_commits_what_is_queued), BOTH(test_largest_key_and_value),
-        BOTH(test_read_of_one_record),           BOTH(test_read_of_many_records),
-        BOTH(test_load_can_be_stopped),          BOTH(test_local_values_stay_apart),
-        BOTH(test_random_walk_equals_its_model), BOTH(test_dump_becomes_the_state_of_another),
+        BOTH(test_new_store_is_empty),
+        BOTH(test_committed_is_there_after_reopen),
+        BOTH(test_later_operation_wins),
+        BOTH(test_empty_batch_moves_the_meta_record),
+        BOTH(test_close_commits_what_is_queued),
+        BOTH(test_largest_key_and_value),
+        BOTH(test_read_of_many_records),
+        BOTH(test_load_can_be_stopped),
+        BOTH(test_local_values_stay_apart),
+        BOTH(test_random_walk_equals_its_model),
+        BOTH(test_dump_becomes_the_state_of_another),
         BOTH(test_broken_dump_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -175,7 +175,7 @@ static void *read_all_the_time(void *data)
     while (!atomic_load(&x->is_over)) {
         struct store_error err;
         struct cb_buf value = CB_BUF_NULL;
-        CB_ASSERT(store_read(x->r->store, cb_span_str("a"), &value, &err) == STORE_OK);
+        CB_ASSERT(rig_read(x->r->store, cb_span_str("a"), &value));
         CB_ASSERT(cb_span_eq(cb_buf_span(&value), cb_span_str("1")));
         cb_buf_clear(&value);
         enum store_result result = rig_dump(x->r->store, &value, &err);

@@ -172,8 +172,7 @@ static void *read_until_stopped(void *arg)
     struct cb_buf out = CB_BUF_NULL;
     while (!atomic_load(reader->stop)) {
         cb_buf_clear(&out);
-        enum store_result result = store_read(reader->rig->store, cb_span_str("k"), &out, NULL);
-        assert_int_equal(result, STORE_OK);
+        assert_true(rig_read(reader->rig->store, cb_span_str("k"), &out));
         struct cb_span s = cb_buf_span(&out);
         for (size_t i = 1; i < s.len; i++) {
             assert_int_equal(s.ptr[i], s.ptr[0]);
@@ -233,7 +232,7 @@ static void test_file_does_not_grow(void **state)
     for (uint64_t index = 2; index < 300; index++) {
         put_repeated(&r, index);
         rig_wait(&r, index);
-        assert_int_equal(store_read(r.store, cb_span_str("k"), &out, NULL), STORE_OK);
+        assert_true(rig_read(r.store, cb_span_str("k"), &out));
         if (index == 100) {
             assert_int_equal(stat(path, &before), 0);
         }

@@ -36,7 +36,7 @@ static void check_only_value(size_t len)
     struct cb_span key = cb_span(zero, sizeof(zero));
     struct cb_buf found = CB_BUF_NULL;
     struct store_meta meta;
-    assert_int_equal(store_read(rig.store, key, &found, &rig.err), STORE_OK);
+    assert_true(rig_read(rig.store, key, &found));
     assert_true(cb_span_eq(cb_buf_span(&found), cb_span(pattern, len)));
     assert_int_equal(store_load(rig.store, rig_append_record, &found, &meta, &rig.err), STORE_OK);
     assert_int_equal(meta.record_count, 1);
