@@ -10,6 +10,8 @@
 
 struct dump {
     uint64_t cluster, now_ns;
+    uint64_t id_gap;    /* see archive_skip_ids */
+    const char *advice; /* for an inconsistent state */
     struct archive_sink *sink;
     struct cb_buf *error;
     struct store_dump_reader reader;
@@ -23,7 +25,11 @@ struct dump *
 dump_create(uint64_t cluster, uint64_t now_ns, struct archive_sink *sink, struct cb_buf *error)
 {
     struct dump *d = cb_malloc(sizeof(*d));
-    *d = (struct dump){.cluster = cluster, .now_ns = now_ns, .sink = sink, .error = error};
+    *d = (struct dump){.cluster = cluster,
+                       .now_ns = now_ns,
+                       .advice = "; try another node with --member",
+                       .sink = sink,
+                       .error = error};
     jsm_stream_init(&d->state);
     store_dump_reader_init(&d->reader);
     return d;
@@ -45,7 +51,7 @@ void dump_destroy(struct dump *d)
  * not know how old; then jobs come due late rather than early. */
 static uint64_t wall_ns(const struct dump *d)
 {
-    return d->reader.wall_ns != 0 ? d->reader.wall_ns : d->now_ns;
+    return d->meta.wall_ns != 0 ? d->meta.wall_ns : d->now_ns;
 }
 
 /* Once the tubes are loaded, which come before the jobs. */
@@ -55,10 +61,11 @@ static bool begin(struct dump *d)
         return true;
     }
     d->has_begun = true;
+    uint64_t next_id = archive_skip_ids(jsm_read_next_id(d->state.machine), d->id_gap);
     const struct archive_head head = {.cluster = d->cluster,
                                       .index = d->meta.index,
                                       .taken_ns = d->is_stale ? wall_ns(d) : d->now_ns,
-                                      .next_id = jsm_read_next_id(d->state.machine)};
+                                      .next_id = next_id};
     return machine_give_head(d->state.machine, wall_ns(d), head, d->sink);
 }
 
@@ -68,11 +75,12 @@ static bool unsound(const struct dump *d)
         return CB_FAIL(d->error,
                        "the cluster is newer than this tool; use the tool of its release");
     }
-    return CB_FAIL(d->error, "the node's state is inconsistent; try another node with --member");
+    return CB_FAIL(d->error, "the node's state is inconsistent%s", d->advice);
 }
 
-static bool take(struct dump *d, struct cb_span key, struct cb_span value)
+static bool take(void *dump, struct cb_span key, struct cb_span value)
 {
+    struct dump *d = dump;
     struct jsm_job_view job;
     if (!jsm_stream_record(&d->state, key, value, &job)) {
         return unsound(d);
@@ -105,6 +113,7 @@ bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last)
         (void)snprintf(cluster, sizeof(cluster), "%016" PRIx64, d->cluster);
         result = store_dump_read_header(&d->reader, cluster, &d->meta, &err);
         d->has_meta = result == STORE_OK;
+        d->meta.wall_ns = d->reader.wall_ns;
     }
     while (result == STORE_OK) {
         struct cb_span key, value;
@@ -117,4 +126,19 @@ bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last)
         return CB_FAIL(d->error, "the node sent invalid data: %s; try again", err.text);
     }
     return !is_last || finish(d);
+}
+
+bool dump_read_store(struct dump *d, struct store *store, uint64_t index, const char *advice)
+{
+    struct store_error err;
+    store_durable(store, &d->meta);
+    d->meta.index = index;
+    d->id_gap = ARCHIVE_ID_GAP;
+    d->advice = advice;
+    dump_set_stale(d);
+    enum store_result result = store_load(store, take, d, NULL, &err);
+    if (result != STORE_OK && result != STORE_STOPPED) {
+        return CB_FAIL(d->error, "%s%s", err.text, advice);
+    }
+    return result == STORE_OK && finish(d);
 }

@@ -9,6 +9,7 @@
 #include "ctl/archive/archive.h"
 
 struct dump;
+struct store;
 
 struct dump *
 dump_create(uint64_t cluster, uint64_t now_ns, struct archive_sink *sink, struct cb_buf *error);
@@ -16,6 +17,10 @@ dump_create(uint64_t cluster, uint64_t now_ns, struct archive_sink *sink, struct
 void dump_set_stale(struct dump *d);
 /* The next bytes, cut anywhere. */
 CB_MUST_USE bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last);
+/* Takes all records from a stopped node's store, in place of dump_feed. `index` is the last one of
+ * its log. `advice` is appended to the message for a corrupt state. */
+CB_MUST_USE bool
+dump_read_store(struct dump *d, struct store *store, uint64_t index, const char *advice);
 void dump_destroy(struct dump *d);
 /* How many the sink was given so far. */
 uint64_t dump_jobs(const struct dump *d);

@@ -4,11 +4,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/base/cb_math.h"
 #include "common/base/cb_sort.h"
+#include "ctl/offline/dump.h"
 #include "ctl/offline/machine.h"
 #include "node/datadir/replaced.h"
 #include "node/entry/entry_decoder.h"
+#include "node/jsm/jsm_seed.h"
 #include "node/members/identity.h"
 
 #define ADVICE                                                                                     \
@@ -24,6 +25,8 @@ static bool load_state(struct survivor *s, struct cb_buf *error)
 {
     struct store_error err;
     struct store_meta meta;
+    s->machine = jsm_create();
+    jsm_keep_bodies(s->machine, MACHINE_NO_BODIES);
     enum store_result r = store_load(s->dir.store, load_record, s->machine, &meta, &err);
     if (r != STORE_OK && r != STORE_STOPPED) {
         return CB_FAIL(error, "%s" ADVICE, err.text);
@@ -33,9 +36,6 @@ static bool load_state(struct survivor *s, struct cb_buf *error)
         return CB_FAIL(error, "the state in %s is corrupt, or a later release wrote it" ADVICE,
                        s->dir.path);
     }
-    s->wall_ns = meta.wall_ns;
-    s->last_index = meta.index;
-    s->last_term = meta.term;
     return true;
 }
 
@@ -93,39 +93,42 @@ static void load_identity(struct survivor *s, const struct replica_remains *log)
     s->roster = me.roster;
 }
 
-bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
+static bool check_directory(const char *dir, struct cb_buf *error)
 {
     char path[PATH_MAX];
-    char why[LOG_SENTENCE_MAX];
     struct store_identity owner;
     struct store_error err;
-    struct replica_remains log = {0};
-    *s = (struct survivor){.machine = jsm_create()};
-    jsm_keep_bodies(s->machine, MACHINE_NO_BODIES);
     datadir_path(dir, "state", path);
     if (!datadir_is_unfinished(dir) && store_lmdb_identity(path, &owner, &err) == STORE_NOT_FOUND) {
         datadir_path(dir, "raft", path);
         return access(path, F_OK) == 0 ? CB_FAIL(error, "%s/state/identity is missing" ADVICE, dir)
                                        : CB_FAIL(error, SURVIVOR_NO_DATA, dir);
     }
-    enum replaced_kind replaced = replaced_kind_of(dir);
-    if (replaced == REPLACED_NOT_YET) {
+    if (replaced_kind_of(dir) == REPLACED_NOT_YET) {
         return CB_FAIL(error,
                        "the database in %s has another hard link, so its node may still use "
                        "it. Retry when the state transfer has finished",
                        dir);
     }
-    datadir_open(&s->dir, dir, "", NULL, NULL);
-    s->cluster = s->dir.cluster;
-    if (!load_state(s, error)) {
-        return false;
-    }
-    datadir_path(dir, "raft", path);
+    return true;
+}
+
+/* Passes the entries after the stored state to `replay`, and then loads the node's identity. */
+static bool read_log(struct survivor *s, replica_replay_fn replay, void *data, struct cb_buf *error)
+{
+    char path[PATH_MAX];
+    char why[LOG_SENTENCE_MAX];
     struct store_meta meta;
+    struct replica_remains log = {0};
+    datadir_path(s->dir.path, "raft", path);
     store_durable(s->dir.store, &meta);
-    const struct replica_mark applied = {s->last_index, s->last_term};
-    if (replaced == REPLACED_NO &&
-        !replica_offline_read(path, applied, meta.appended_index, survivor_replay, s, &log, why)) {
+    s->cluster = s->dir.cluster;
+    s->wall_ns = meta.wall_ns;
+    s->last_index = meta.index;
+    s->last_term = meta.term;
+    const struct replica_mark applied = {meta.index, meta.term};
+    if (replaced_kind_of(s->dir.path) == REPLACED_NO &&
+        !replica_offline_read(path, applied, meta.appended_index, replay, data, &log, why)) {
         return CB_FAIL(error, "cannot read the log in %s: %s%s", path, why,
                        log.is_corrupt ? ADVICE : "");
     }
@@ -135,6 +138,37 @@ bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
     }
     load_identity(s, &log);
     return true;
+}
+
+bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
+{
+    *s = (struct survivor){0};
+    if (!check_directory(dir, error)) {
+        return false;
+    }
+    datadir_open(&s->dir, dir, "", NULL, NULL);
+    return load_state(s, error) && read_log(s, survivor_replay, s, error);
+}
+
+static bool
+note_entry(void *needs_machine, CB_UNUSED uint64_t index, CB_UNUSED struct cb_span bytes)
+{
+    *(bool *)needs_machine = true;
+    return true;
+}
+
+bool survivor_open_to_read(struct survivor *s, const char *dir, struct cb_buf *error)
+{
+    struct store_meta meta;
+    *s = (struct survivor){0};
+    if (!check_directory(dir, error)) {
+        return false;
+    }
+    datadir_open_to_walk(&s->dir, dir);
+    store_durable(s->dir.store, &meta);
+    bool needs_machine = meta.index == 0; /* a stream cannot start without records */
+    return read_log(s, note_entry, &needs_machine, error) &&
+           (!needs_machine || (load_state(s, error) && read_log(s, survivor_replay, s, error)));
 }
 
 void survivor_close(struct survivor *s)
@@ -177,62 +211,50 @@ static size_t list_ids(const struct jsm *m, struct cb_buf *ids)
     return n;
 }
 
-/* Limits the jobs whose bodies the disk reads at once. */
-#define BATCH_JOBS 1024
-
-struct batch {
+struct reading {
     const struct survivor *survivor;
     uint64_t wall_ns;
     struct archive_sink *sink;
     struct cb_buf *error;
-    const uint64_t *next;                /* the first id that the sink lacks */
-    const uint64_t *evicted[BATCH_JOBS]; /* the ids whose bodies are being read */
-    bool ok;
+    const uint64_t *next, *end; /* the ids that the sink lacks */
 };
 
-/* Gives the sink the jobs before `end`. The last of them gets `body`, unless that is NULL. */
-static void give_jobs(struct batch *b, const uint64_t *end, const struct cb_span *body)
+/* Gives the sink the jobs up to `id`. That one gets `body` if its own is evicted. */
+static bool give_jobs(struct reading *r, uint64_t id, const struct cb_span *body)
 {
-    for (; b->ok && b->next < end; b->next++) {
+    const struct survivor *s = r->survivor;
+    bool ok = true;
+    for (; ok && r->next < r->end && *r->next <= id; r->next++) {
         struct jsm_job_view job;
-        CB_ASSERT(jsm_read_job(b->survivor->machine, *b->next, &job));
-        if (body != NULL && b->next + 1 == end) {
+        CB_ASSERT(jsm_read_job(s->machine, *r->next, &job));
+        if (job.is_away && job.id == id && body != NULL) {
             job.body = *body;
+        } else if (job.is_away && s->dir.store != NULL) {
+            return CB_FAIL(r->error, "the database lacks the body of job %" PRIu64 ADVICE, job.id);
         }
-        b->ok = machine_give_job(b->survivor->machine, b->wall_ns, &job, b->sink);
+        ok = machine_give_job(s->machine, r->wall_ns, &job, r->sink);
     }
+    return ok;
 }
 
-static void on_body(void *data, size_t i, bool is_found, struct cb_span body)
+static bool on_record(void *reading, struct cb_span key, struct cb_span value)
 {
-    struct batch *b = data;
-    if (b->ok && !is_found) {
-        b->ok =
-            CB_FAIL(b->error, "the database lacks the body of job %" PRIu64 ADVICE, *b->evicted[i]);
-    }
-    give_jobs(b, b->evicted[i] + 1, &body);
+    return give_jobs(reading, jsm_seed_body_id(key), &value); /* other records have id 0 */
 }
 
-static void give_batch(struct batch *b, const uint64_t *end)
+/* The bodies are stored in the order of the ids, so a walk finds them without lookups. */
+static bool give_stored_jobs(struct reading *r)
 {
-    const struct survivor *s = b->survivor;
-    uint8_t bytes[BATCH_JOBS][JSM_BODY_KEY_SIZE];
-    struct cb_span keys[BATCH_JOBS];
+    const struct survivor *s = r->survivor;
     struct store_error err;
-    size_t n = 0;
-    for (const uint64_t *id = b->next; id < end && s->dir.store != NULL; id++) {
-        struct jsm_job_view job;
-        CB_ASSERT(jsm_read_job(s->machine, *id, &job));
-        if (job.is_away) {
-            jsm_body_key(*id, bytes[n]);
-            keys[n] = cb_span(bytes[n], JSM_BODY_KEY_SIZE);
-            b->evicted[n++] = id;
-        }
+    if (s->dir.store == NULL || jsm_body_use(s->machine).n_away == 0) {
+        return true;
     }
-    if (n > 0 && store_read_many(s->dir.store, keys, n, on_body, b, &err) != STORE_OK && b->ok) {
-        b->ok = CB_FAIL(b->error, "%s" ADVICE, err.text);
+    enum store_result result = store_load(s->dir.store, on_record, r, NULL, &err);
+    if (result != STORE_OK && result != STORE_STOPPED) {
+        return CB_FAIL(r->error, "%s" ADVICE, err.text);
     }
-    give_jobs(b, end, NULL);
+    return result == STORE_OK;
 }
 
 bool survivor_read(const struct survivor *s,
@@ -241,6 +263,12 @@ bool survivor_read(const struct survivor *s,
                    struct cb_buf *error)
 {
     const struct jsm *m = s->machine;
+    if (m == NULL) {
+        struct dump *d = dump_create(s->cluster, now_ns, sink, error);
+        bool ok = dump_read_store(d, s->dir.store, s->last_index, ADVICE);
+        dump_destroy(d);
+        return ok;
+    }
     uint64_t wall_ns = s->wall_ns != 0 ? s->wall_ns : now_ns;
     const struct archive_head head = {.cluster = s->cluster,
                                       .index = s->last_index,
@@ -250,11 +278,9 @@ bool survivor_read(const struct survivor *s,
     struct cb_buf list = CB_BUF_NULL;
     size_t n = list_ids(m, &list);
     const uint64_t *ids = (void *)list.base;
-    struct batch b = {.survivor = s, .wall_ns = wall_ns, .sink = sink, .error = error, .next = ids};
-    b.ok = machine_give_head(m, wall_ns, head, sink);
-    for (size_t i = 0; b.ok && i < n; i += BATCH_JOBS) {
-        give_batch(&b, ids + cb_min(n, i + BATCH_JOBS));
-    }
+    struct reading r = {s, wall_ns, sink, error, ids, n > 0 ? ids + n : ids};
+    bool ok = machine_give_head(m, wall_ns, head, sink) && give_stored_jobs(&r) &&
+              give_jobs(&r, UINT64_MAX, NULL) && machine_give_tail(m, sink);
     cb_buf_fini(&list);
-    return b.ok && machine_give_tail(m, sink);
+    return ok;
 }

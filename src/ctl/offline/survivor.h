@@ -22,14 +22,17 @@ struct survivor {
     uint64_t cluster, id;
     struct roster roster;
     uint64_t last_index, last_term;
-    uint64_t wall_ns;  /* when the last entry was made; 0: not known */
-    bool has_losses;   /* salvage could not keep everything that the node had */
-    bool has_diverged; /* from the other members, so its node refuses to start */
-    struct jsm *machine;
+    uint64_t wall_ns;    /* when the last entry was made; 0: not known */
+    bool has_losses;     /* salvage could not keep everything that the node had */
+    bool has_diverged;   /* from the other members, so its node refuses to start */
+    struct jsm *machine; /* can be NULL after survivor_open_to_read */
 };
 
 /* Refuses a corrupt directory (see salvage.h). Needs survivor_close also after a failure. */
 CB_MUST_USE bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error);
+/* Opens it only for survivor_read, which may then be the first to find corrupt records. The two
+ * read the database once, or twice if entries of the log must be replayed on a loaded state. */
+CB_MUST_USE bool survivor_open_to_read(struct survivor *s, const char *dir, struct cb_buf *error);
 /* Without an open store, a body that is not in memory has its length but a NULL pointer. */
 CB_MUST_USE bool survivor_read(const struct survivor *s,
                                uint64_t now_ns,

@@ -73,7 +73,7 @@ static bool open_as_owner(struct backup_run *r, struct survivor *s)
     if (is_switched && (setegid(st.st_gid) != 0 || seteuid(st.st_uid) != 0)) {
         return archive_fail_errno(r->error, "become the owner of", r->data_dir);
     }
-    bool ok = survivor_open(s, r->data_dir, r->error);
+    bool ok = survivor_open_to_read(s, r->data_dir, r->error);
     CB_ASSERT(!is_switched || (seteuid(0) == 0 && setegid(group) == 0));
     return ok;
 }

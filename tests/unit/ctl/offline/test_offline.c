@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "ctl/archive/archive_file.h"
 #include "ctl/offline/dump.h"
 #include "ctl/offline/machine.h"
 #include "ctl/offline/salvage.h"
@@ -64,6 +65,29 @@ static void its_dump_has_the_jobs(void **state)
     sample_assert_says(&error, "is truncated");
     dump_destroy(d);
     cb_buf_fini(&bytes);
+}
+
+/* Returns the size of a backup, which the caller frees. */
+static size_t back_up(char **bytes)
+{
+    size_t size;
+    FILE *file = open_memstream(bytes, &size);
+    struct archive_sink *sink = archive_file_sink(file, "backup", &error);
+    assert_true(sink->end(sink, survivor_read(&survivor, 0, sink, &error)) && fclose(file) == 0);
+    return size;
+}
+
+static void one_walk_gives_the_same_backup(CB_UNUSED void **state)
+{
+    char *loaded, *walked;
+    size_t size = back_up(&loaded);
+    survivor_close(&survivor);
+    assert_true(survivor_open_to_read(&survivor, dir, &error));
+    assert_null(survivor.machine);
+    assert_int_equal(back_up(&walked), size);
+    assert_memory_equal(walked, loaded, size);
+    free(loaded);
+    free(walked);
 }
 
 static void nothing_is_seeded_over_it_or_for_nobody(void **state)
@@ -139,6 +163,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_is_a_cluster_of_one_with_the_jobs),
         cmocka_unit_test(its_dump_has_the_jobs),
+        cmocka_unit_test(one_walk_gives_the_same_backup),
         cmocka_unit_test(nothing_is_seeded_over_it_or_for_nobody),
         cmocka_unit_test(a_copy_has_the_lowest_feature_level_that_keeps_its_jobs),
         cmocka_unit_test(a_corrupt_log_leaves_the_stored_jobs),
