@@ -1,7 +1,7 @@
 /* Rot and truncation: a database with a flipped bit, or cut short, is refused or loads as exactly
  * the state of its last commit or of the one before (LMDB's other root page); a wrong value is
- * never served, neither by a load nor by a read nor by a copy. Each round runs in a child, which
- * damage may end. */
+ * never served, neither by a load nor by a read nor by a copy, nor after a further commit. Each
+ * round runs in a child, which damage may end. */
 #include "unit/node/store/store_rig.h"
 
 #include <fcntl.h>
@@ -18,6 +18,7 @@
 #define ROUNDS_DEFAULT 600
 #define PAGE rig_page_size()
 #define RECORDS (PAGE <= 16384 ? 400u : 800u) /* enough for a branch page */
+#define NEXT_INDEX 13 /* rewrites the records of the last commit, so it also hides its loss */
 #define ROOT_PAGES (2 * PAGE)
 #define FIRST_STATUS 10 /* a child's status is this and its outcome; 1 is that of cb_die */
 
@@ -41,6 +42,7 @@ struct image {
     size_t used; /* up to the last byte that is not 0 */
     struct cb_buf last;
     struct cb_buf before;
+    struct cb_buf next; /* after NEXT_INDEX */
     struct cb_buf last_dump;
     struct cb_buf before_dump;
 };
@@ -48,15 +50,16 @@ struct image {
 /* Reads all of the damaged database. */
 typedef enum outcome (*attempt_fn)(struct rig *r, const struct image *img);
 
-/* Small values and some that need pages of their own; each commit writes every third record anew,
- * so that there are free pages with earlier values. */
+/* Small values, and some that need an overflow page or chunks. Each commit rewrites every third
+ * record, so that there are free pages with earlier values. */
 static void commit_round(struct rig *r, uint64_t index)
 {
     static uint8_t value[12000];
     struct store_batch *b = store_batch_create();
     for (uint64_t i = index % 3; i < RECORDS; i += 3) {
         char key[32];
-        size_t len = i % 40 == 0 ? sizeof(value) : 20 + (size_t)(i % 100);
+        size_t large = i % 40 == 0 ? sizeof(value) : 3000;
+        size_t len = i % 20 == 0 ? large : 20 + (size_t)(i % 100);
         (void)snprintf(key, sizeof(key), "key%06llu", (unsigned long long)i);
         memset(value, (int)(i + index), len);
         store_batch_put(b, cb_span_str(key), cb_span(value, len));
@@ -98,6 +101,10 @@ static void make_image(struct rig *r, struct image *img)
     rig_close(r);
     (void)snprintf(img->path, sizeof(img->path), "%s/db/data.mdb", r->dir);
     read_image(img);
+    rig_open(r);
+    commit_round(r, NEXT_INDEX);
+    rig_contents(r, &img->next);
+    rig_close(r);
 }
 
 static void image_fini(struct image *img)
@@ -105,6 +112,7 @@ static void image_fini(struct image *img)
     cb_free(img->bytes);
     cb_buf_fini(&img->last);
     cb_buf_fini(&img->before);
+    cb_buf_fini(&img->next);
     cb_buf_fini(&img->last_dump);
     cb_buf_fini(&img->before_dump);
 }
@@ -179,6 +187,28 @@ static enum outcome copy_damaged(struct rig *r, const struct image *img)
     return is_last ? SAME_STATE : is_before ? STATE_BEFORE : WRONG;
 }
 
+static enum outcome walk_unchecked(struct rig *r, const struct image *img)
+{
+    r->options.is_walk_only = true;
+    return copy_damaged(r, img);
+}
+
+static enum outcome commit_damaged(struct rig *r, const struct image *img)
+{
+    struct cb_buf found = CB_BUF_NULL;
+    if (rig_try_open(r) != STORE_OK) {
+        return REFUSED;
+    }
+    commit_round(r, NEXT_INDEX);
+    enum store_result result = store_load(r->store, rig_append_record, &found, NULL, &r->err);
+    bool is_same = result == STORE_OK && cb_span_eq(cb_buf_span(&found), cb_buf_span(&img->next));
+    cb_buf_fini(&found);
+    if (result == STORE_CORRUPT) {
+        return REFUSED;
+    }
+    return is_same ? SAME_STATE : WRONG;
+}
+
 static enum outcome run_attempt(struct rig *r, const struct image *img, attempt_fn attempt)
 {
     int status;
@@ -201,11 +231,13 @@ static enum outcome run_attempt(struct rig *r, const struct image *img, attempt_
     return outcome >= 0 && outcome < N_OUTCOMES ? (enum outcome)outcome : CRASHED;
 }
 
-/* By a load and by a copy in turns. */
+/* By each kind of attempt in turn. */
 static enum outcome run_damaged(struct rig *r, const struct image *img)
 {
     static unsigned turns;
-    return run_attempt(r, img, turns++ % 2 == 0 ? load_damaged : copy_damaged);
+    static const attempt_fn attempts[] = {load_damaged, copy_damaged, walk_unchecked,
+                                          commit_damaged};
+    return run_attempt(r, img, attempts[turns++ % (sizeof(attempts) / sizeof(attempts[0]))]);
 }
 
 static void print_counts(const char *what, const int counts[N_OUTCOMES])
