@@ -39,10 +39,11 @@
 struct store_env;
 
 enum store_env_mode {
-    STORE_ENV_EXISTING, /* every page of it is accounted for first (store_free.h) */
-    STORE_ENV_FILLED,   /* the same, which this process has just written: not looked at again */
-    STORE_ENV_UNLOCKED, /* as EXISTING, without a lock table: only to see whether it is whole */
-    STORE_ENV_NEW,      /* whole at once: with an empty meta record */
+    STORE_ENV_EXISTING,  /* every page of it is accounted for first (store_free.h) */
+    STORE_ENV_FILLED,    /* the same, which this process has just written: not looked at again */
+    STORE_ENV_UNLOCKED,  /* as EXISTING, without a lock table: only to see whether it is whole */
+    STORE_ENV_WALK_ONLY, /* see store_lmdb_options */
+    STORE_ENV_NEW,       /* whole at once: with an empty meta record */
     /* Not whole until store_bulk.h has put the meta record. It is opened without LMDB's locks, so
      * that a transaction that writes is not bound to a thread: one at a time uses it, and whoever
      * is to read it opens it anew. */
@@ -104,10 +105,6 @@ CB_MUST_USE enum store_result store_env_scan_after(struct store_env *e,
                                                    store_record_fn fn,
                                                    void *data,
                                                    struct store_error *err);
-CB_MUST_USE enum store_result store_env_read(struct store_env *e,
-                                             struct cb_span key,
-                                             struct cb_buf *out,
-                                             struct store_error *err);
 /* From one read transaction; see store_read_many. */
 CB_MUST_USE enum store_result store_env_read_many(struct store_env *e,
                                                   const struct cb_span *keys,
