@@ -6,6 +6,25 @@
 #include "ctl/cli/ctl_text.h"
 
 enum { DAY_S = 86400, NAME_WIDTH = 32 };
+#define WARNING_DAYS 30 /* for releases that do not report a renewal date */
+
+struct ctl_expiry_verdict ctl_expiry_check(uint64_t expires_s, uint64_t renew_by_s, uint64_t now_s)
+{
+    if (expires_s == 0) {
+        return (struct ctl_expiry_verdict){.is_due = false};
+    }
+    if (expires_s <= now_s) {
+        return (struct ctl_expiry_verdict){
+            .is_due = true, .has_expired = true, .text = "has expired"};
+    }
+    uint64_t left_s = expires_s - now_s;
+    uint64_t days = (left_s - 1) / DAY_S + 1;
+    struct ctl_expiry_verdict v = {.is_due = renew_by_s != 0 ? now_s >= renew_by_s
+                                                             : left_s / DAY_S < WARNING_DAYS};
+    (void)snprintf(v.text, sizeof(v.text), "expires within %" PRIu64 " day%s", days,
+                   ctl_text_plural(days));
+    return v;
+}
 
 struct certificate {
     const char *holder;
@@ -15,22 +34,16 @@ struct certificate {
 
 static void add(struct ctl_expiry *e, const struct certificate *c, uint64_t now_s)
 {
-    bool is_due = c->renew_by_s != 0 && now_s >= c->renew_by_s;
-    if (!is_due || (e->warning[0] != '\0' && e->expires_s <= c->expires_s)) {
+    const struct ctl_expiry_verdict v = ctl_expiry_check(c->expires_s, c->renew_by_s, now_s);
+    if (!v.is_due || (e->warning[0] != '\0' && e->expires_s <= c->expires_s)) {
         return;
     }
     struct cb_buf text = CB_BUF_NULL;
     cb_buf_printf(&text, "A certificate of %s ", c->holder);
     (void)ctl_text_escape(&text, c->name, NAME_WIDTH);
-    if (c->expires_s <= now_s) {
-        cb_buf_append_str(&text, " has expired");
-    } else {
-        uint64_t days = (c->expires_s - now_s - 1) / DAY_S + 1;
-        cb_buf_printf(&text, " expires within %" PRIu64 " day%s", days, ctl_text_plural(days));
-    }
     e->expires_s = c->expires_s;
-    (void)snprintf(e->warning, sizeof(e->warning), "%.*s. 'coolbeans doctor' prints the fix.",
-                   CTL_TEXT(cb_buf_span(&text)));
+    (void)snprintf(e->warning, sizeof(e->warning), "%.*s %s. 'coolbeans doctor' prints the fix.",
+                   CTL_TEXT(cb_buf_span(&text)), v.text);
     cb_buf_fini(&text);
 }
 
@@ -42,6 +55,11 @@ static uint64_t counter(const struct wire_status *s, const char *name)
         }
     }
     return 0;
+}
+
+bool ctl_expiry_has_certificate(const struct wire_status *status)
+{
+    return counter(status, "certificate_expires_s") != 0;
 }
 
 void ctl_expiry_add(struct ctl_expiry *e, const struct wire_status *status)

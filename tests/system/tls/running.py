@@ -74,5 +74,21 @@ def a_warning_comes_first(options):
                 equal(done.returncode, status, f"{name} after {days} days")
 
 
+def a_follower_without_a_proxy(options):
+    with Cluster(options, "follower", start=False) as c:
+        c.use_tls(Bundles(c, days=200, age_days=98))
+        c.start_all()
+        c.tls.whole()
+        c.tool("transfer-leader", "n1", c.via_nodes)
+        c.tool("cluster", "renew", "--dir", "shop", "--days", 100, "n3", prefix=days_ago(98))
+        c.tls.install("n3")
+        c.wait_for_line("n3", "tls.reloaded")
+        with c.tool.using(c.via_nodes).dashboard() as url:
+            def warning():
+                return (dashboard.call(url, "GET", "overview")["cluster"] or {}).get("expiry") or ""
+
+            until("the dashboard names n3", 2 * SOON_S, lambda: "n3" in warning(), every=0.5)
+
+
 if __name__ == "__main__":
-    testing.main([an_expiry, a_warning_comes_first, an_issuing_ca_without_its_root])
+    testing.main([an_expiry, a_warning_comes_first, a_follower_without_a_proxy, an_issuing_ca_without_its_root])

@@ -7,7 +7,6 @@
 #include "common/base/cb_step.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/client/ctl_expiry.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_repair.h"
 #include "ctl/jobs/ctl_diagnosis.h"
@@ -21,6 +20,7 @@
 #define REUSE_FACTOR 40
 #define REUSE_MIN_NS (500 * CB_NS_PER_MS)
 #define REUSE_MAX_NS (10 * CB_NS_PER_S)
+#define EXPIRY_REUSE_MAX_NS (40 * CB_NS_PER_S)
 
 static const char *const graphed_totals[] = {
     "failed",       "retrying",         "failures_per_hour", "runs_per_hour",
@@ -34,8 +34,25 @@ static uint64_t now_ns(void)
 
 /* ---- reading the cluster ---- */
 
-static json_t *cluster_of(const struct wire_status *s, const char *proxy)
+/* Only a follower itself reports its certificate. A frozen one delays this by a timeout, so the
+ * result is then reused for longer. */
+static void read_expiry(struct dashboard_overview *o)
 {
+    uint64_t began_ns = now_ns();
+    if (began_ns < o->expiry_due_ns) {
+        return;
+    }
+    struct ctl_status s;
+    ctl_leader_ask_members(o->queue->leader, &s);
+    o->expiry = s.expiry;
+    o->expiry_due_ns = now_ns() + cb_clamp(REUSE_FACTOR * (now_ns() - began_ns), REUSE_MAX_NS,
+                                           EXPIRY_REUSE_MAX_NS);
+}
+
+static json_t *cluster_of(struct dashboard_overview *o)
+{
+    const struct wire_status *s = ctl_leader_status(o->queue->leader);
+    const char *proxy = o->queue->targets->proxy;
     if (s == NULL || !s->serving) {
         return json_null();
     }
@@ -50,7 +67,10 @@ static json_t *cluster_of(const struct wire_status *s, const char *proxy)
     }
     /* Only a certificate has the name that the operator chose. */
     const char *name = ctl_installed_cluster();
-    struct ctl_expiry expiry = {0};
+    if (ctl_expiry_has_certificate(s)) {
+        read_expiry(o);
+    }
+    struct ctl_expiry expiry = o->expiry;
     ctl_expiry_add(&expiry, s);
     return json_pack(
         "{s:o,s:o,s:i,s:b,s:o,s:o,s:s?}", "expiry", ctl_json_text(cb_span_str(expiry.warning)),
@@ -150,7 +170,7 @@ static bool read_cluster(struct dashboard_overview *o)
     }
     json_decref(o->cluster);
     json_decref(o->total);
-    o->cluster = cluster_of(ctl_leader_status(o->queue->leader), o->queue->targets->proxy);
+    o->cluster = cluster_of(o);
     o->total = total_json(&o->tubes);
     read_schedules(o);
     return true;

@@ -7,6 +7,7 @@
 #ifndef CB_CTL_CMD_DASHBOARD_DASHBOARD_OVERVIEW_H
 #define CB_CTL_CMD_DASHBOARD_DASHBOARD_OVERVIEW_H
 
+#include "ctl/client/ctl_expiry.h"
 #include "ctl/cmd/dashboard/dashboard_history.h"
 #include "ctl/jobs/ctl_queue.h"
 
@@ -17,6 +18,8 @@ struct dashboard_overview {
     uint64_t schedules_due_ns;
     uint32_t n_blocked_schedules;
     char blocked_schedule[CB_TUBE_NAME_MAX + 1]; /* the first of them */
+    uint64_t expiry_due_ns;
+    struct ctl_expiry expiry; /* of all members */
     struct ctl_tubes tubes;
     json_t *cluster, *total;
     json_t *outage;      /* the members' own replies, if the last reading found no leader */

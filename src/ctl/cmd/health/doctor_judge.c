@@ -7,6 +7,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_expiry.h"
 #include "ctl/client/ctl_repair.h"
 #include "ctl/jobs/ctl_diagnosis.h"
 
@@ -15,8 +16,6 @@
 #define FULL_PERCENT 80
 #define BLOCKED_MAX_MS 900000
 #define TUBE_FINDINGS_MAX 100 /* of each check */
-#define DAY_S 86400
-#define CERTIFICATE_DAYS 30 /* for releases that do not report a renewal date */
 /* Slower than a turning disk. The first few writes compete with the start, and prove nothing. */
 #define WRITE_MAX_US 25000
 #define WRITES_MIN 20
@@ -152,17 +151,10 @@ static void judge_memory(const struct visit *v, uint64_t used, uint64_t limit)
 
 static void judge_certificate(const struct visit *v, uint64_t expires_s, uint64_t renew_by_s)
 {
-    uint64_t now_s = v->facts->now_s;
-    if (expires_s == 0) {
-        return;
-    }
-    if (expires_s <= now_s) {
-        found(v, &check_certificate_expired, "its certificate has expired");
-    } else if (renew_by_s != 0 ? now_s >= renew_by_s
-                               : expires_s - now_s < CERTIFICATE_DAYS * DAY_S) {
-        uint64_t days = (expires_s - now_s + DAY_S - 1) / DAY_S;
-        found(v, &check_certificate_expires, "its certificate expires within %" PRIu64 " day%s",
-              days, days == 1 ? "" : "s");
+    const struct ctl_expiry_verdict e = ctl_expiry_check(expires_s, renew_by_s, v->facts->now_s);
+    if (e.is_due) {
+        found(v, e.has_expired ? &check_certificate_expired : &check_certificate_expires,
+              "its certificate %s", e.text);
     }
 }
 
