@@ -6,6 +6,7 @@
 #include "common/base/cb_condition.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
+#include "common/sys/cb_random.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_rpc.h"
@@ -98,6 +99,25 @@ const struct ctl_schedule *ctl_schedules_find(const struct ctl_schedules *all, s
 {
     return all->n > 0 ? bsearch(&name, all->rows, all->n, sizeof(*all->rows), compare_with_row)
                       : NULL;
+}
+
+const struct ctl_schedule *
+ctl_schedules_require(const struct ctl_schedules *all, const char *name, struct cb_buf *error)
+{
+    const struct ctl_schedule *row = ctl_schedules_find(all, cb_span_str(name));
+    if (row == NULL) {
+        cb_buf_printf(error, "there is no schedule '%s'; 'coolbeans schedule list' lists them",
+                      name);
+    }
+    return row;
+}
+
+const struct ctl_schedule *
+ctl_schedules_read_one(struct ctl_leader *l, const char *name, struct ctl_schedules *out)
+{
+    return ctl_schedules_read(l, name, 1, out)
+               ? ctl_schedules_require(out, name, ctl_leader_error(l))
+               : NULL;
 }
 
 void ctl_schedules_fini(struct ctl_schedules *all)
@@ -288,6 +308,79 @@ void ctl_schedules_await_plans(struct ctl_leader *l,
     }
 }
 
+static bool edit_pause(void *data, const struct ctl_schedules *before, struct cb_buf *changes)
+{
+    const struct ctl_schedule_pause *pause = data;
+    const struct ctl_schedule *old = ctl_schedules_require(before, pause->name, pause->error);
+    if (old != NULL && old->definition.is_paused != pause->is_paused) {
+        struct cb_schedule s = old->definition;
+        s.is_paused = pause->is_paused;
+        cb_schedule_put(changes, &s);
+    }
+    return old != NULL;
+}
+
+struct ctl_schedule_change ctl_schedule_pause_change(struct ctl_schedule_pause *pause)
+{
+    return (struct ctl_schedule_change){.only = pause->name, .edit = edit_pause, .data = pause};
+}
+
+/* ---- running ---- */
+
+static enum ctl_schedule_run
+explain_no_run(const struct cb_schedule *s, const struct cb_reply *reply, struct cb_buf *error)
+{
+    if (reply->code == CB_REPLY_FULL) {
+        cb_buf_printf(
+            error,
+            "no job was put: the tube %.*s, its namespace or the cluster is full; see "
+            "'coolbeans policy show TUBE', 'coolbeans namespace list' and 'coolbeans status'",
+            CTL_TEXT(s->tube));
+        return CTL_SCHEDULE_NOT_RUN;
+    }
+    if (reply->id != 0) {
+        cb_buf_printf(error,
+                      "no job was put: the schedule has --overlap skip, and its previous job is "
+                      "unfinished; see 'coolbeans show %" PRIu64 "'",
+                      reply->id);
+        return CTL_SCHEDULE_NOT_RUN;
+    }
+    cb_buf_append_str(
+        error,
+        "another program has just run or removed this schedule; see 'coolbeans schedule list'");
+    return CTL_SCHEDULE_OUTDATED;
+}
+
+enum ctl_schedule_run
+ctl_schedule_run(struct ctl_leader *l, const struct cb_schedule *s, uint64_t expected, uint64_t *id)
+{
+    const struct cb_schedule_step step = {
+        .name = s->name,
+        .kind = CB_STEP_MANUAL,
+        .expected = expected,
+        .time_s = (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S),
+        .token = cb_random()};
+    struct cb_buf body = CB_BUF_NULL;
+    cb_schedule_step_put(&body, &step);
+    const struct cb_command command = {.op = CB_OP_SCHEDULE_STEP, .body = cb_buf_span(&body)};
+    struct cb_reply reply;
+    bool has_reply = ctl_admin_apply(l, &command, 1, &reply);
+    cb_buf_fini(&body);
+    if (!has_reply && ctl_leader_has_refused(l)) {
+        return CTL_SCHEDULE_NOT_RUN;
+    }
+    if (!has_reply) {
+        cb_buf_append_str(ctl_leader_error(l),
+                          ". The job may still be put; check with 'coolbeans schedule show NAME'");
+        return CTL_SCHEDULE_UNKNOWN;
+    }
+    if (reply.code != CB_REPLY_DONE && reply.code != CB_REPLY_REPEATED) {
+        return explain_no_run(s, &reply, ctl_leader_error(l));
+    }
+    *id = reply.id;
+    return CTL_SCHEDULE_RAN;
+}
+
 /* ---- showing ---- */
 
 void ctl_schedule_format_seconds(struct cb_buf *out, uint32_t seconds)
@@ -338,6 +431,14 @@ uint32_t ctl_schedules_count_blocked(const struct ctl_schedules *all,
         }
     }
     return n;
+}
+
+uint64_t ctl_schedule_blocker(const struct ctl_schedule *s)
+{
+    const struct wire_last_job *job = s->last_job;
+    bool is_unfinished = job != NULL && job->state != 0 && job->state != CB_STATE_BURIED &&
+                         cb_span_eq(cb_span_str(job->tube), s->definition.tube);
+    return s->definition.skips_overlap && is_unfinished ? s->progress.last_job : 0;
 }
 
 int64_t ctl_schedule_next_s(const struct ctl_schedule *s, struct zone_files *zones)

@@ -34,6 +34,12 @@ CB_MUST_USE bool ctl_schedules_read(struct ctl_leader *l,
                                     struct ctl_schedules *out);
 /* Returns NULL if the listing has no such row. */
 const struct ctl_schedule *ctl_schedules_find(const struct ctl_schedules *all, struct cb_span name);
+/* Returns the row of that name, or NULL with an error. */
+const struct ctl_schedule *
+ctl_schedules_require(const struct ctl_schedules *all, const char *name, struct cb_buf *error);
+/* Reads one schedule into `out`. Returns its row, or NULL with an error. */
+const struct ctl_schedule *
+ctl_schedules_read_one(struct ctl_leader *l, const char *name, struct ctl_schedules *out);
 void ctl_schedules_fini(struct ctl_schedules *all);
 /* Returns true unless the user would see a difference. Hosts may differ in a zone's rule. */
 bool ctl_schedule_is_same(const struct cb_schedule *a, const struct cb_schedule *b);
@@ -65,12 +71,37 @@ void ctl_schedules_await_plans(struct ctl_leader *l,
                                const struct ctl_schedule_change *c,
                                struct ctl_schedules *out);
 
+struct ctl_schedule_pause {
+    const char *name;
+    bool is_paused;
+    struct cb_buf *error;
+};
+
+/* Returns the change that pauses or resumes a schedule. It borrows `pause`. */
+struct ctl_schedule_change ctl_schedule_pause_change(struct ctl_schedule_pause *pause);
+
+enum ctl_schedule_run {
+    CTL_SCHEDULE_RAN,
+    CTL_SCHEDULE_OUTDATED, /* it has another number of manual runs, or was removed */
+    CTL_SCHEDULE_NOT_RUN,
+    CTL_SCHEDULE_UNKNOWN, /* the job may still be put */
+};
+
+/* Puts a schedule's job now if it has had `expected` manual runs, so that equal requests put one
+ * job. Returns CTL_SCHEDULE_RAN and sets `id`, or another result with an error. */
+enum ctl_schedule_run ctl_schedule_run(struct ctl_leader *l,
+                                       const struct cb_schedule *s,
+                                       uint64_t expected,
+                                       uint64_t *id);
+
 /* The number of due times that are shown. */
 #define CTL_SCHEDULE_NEXT 3
 
 /* Returns the number of schedules whose last due run put no job, and sets `first` if any. */
 uint32_t ctl_schedules_count_blocked(const struct ctl_schedules *all,
                                      const struct ctl_schedule **first);
+/* Returns the unfinished job because of which a run would be skipped now, or 0 if none is known. */
+uint64_t ctl_schedule_blocker(const struct ctl_schedule *s);
 /* Returns the Unix time of the next run, as if the schedule were not paused. */
 int64_t ctl_schedule_next_s(const struct ctl_schedule *s, struct zone_files *zones);
 /* Returns true if this host's zone data give another next run than the leader has planned. */

@@ -274,7 +274,7 @@ def schedules(page, tool, url):
     page.screen(1280, 720)
     page.find("#schedule-filter").send_keys("n")
     page.sees("#schedules-note", "1 of 2")
-    equal(page.texts("#schedule-rows .text a"), ["nightly"], "the schedules that were found")
+    equal(page.texts("#schedule-rows .text > a"), ["nightly"], "the schedules that were found")
     tool("bury", job := tool("schedule", "run", "nightly").stdout.strip())
     page.sees("#schedule-rows small", "failed")
     page.find('#schedule-rows [data-text="job"]').click()

@@ -93,7 +93,8 @@ VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE
 TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
           "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job",
-          "outage", "unfinished", "retry-count", "retry", "bury-count", "bury", "take", "pause-group"}
+          "outage", "unfinished", "retry-count", "retry", "bury-count", "bury", "take", "pause-group",
+          "run-schedule", "pause-schedule", "resume-schedule"}
 OUTSIDE = f"{SECRET}-letters"  # the operator's dead-letter tube
 TAILS_MAX = 32  # JOBS_READERS_MAX
 
@@ -195,8 +196,8 @@ def routes(team, ids):
     equal({name for _, name in found} - ROUTES, set(), "routes without a stated behavior")
     with team.dashboard() as url:
         for method, name in found:
-            group = "&group=g" * (name == "pause-group")
-            for query in [f"id={job}&tube=mail&time=60{group}" for job in ids] + ["condition=failed"]:
+            target = "&group=g" * (name == "pause-group") + "&schedule=nightly" * name.endswith("-schedule")
+            for query in [f"id={job}&tube=mail&time=60{target}" for job in ids] + ["condition=failed"]:
                 try:
                     reply = DIRECT.open(urllib.request.Request(f"{url}{name}?{query}", method=method), timeout=30)
                 except urllib.error.HTTPError as error:

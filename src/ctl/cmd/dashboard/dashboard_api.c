@@ -8,18 +8,17 @@
 #include "common/sys/cb_log.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/dashboard/dashboard_jobs.h"
+#include "ctl/cmd/dashboard/dashboard_schedules.h"
 #include "ctl/cmd/dashboard/dashboard_selections.h"
 #include "ctl/jobs/ctl_action.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
-#include "ctl/jobs/ctl_schedules.h"
 #include "ctl/jobs/ctl_usage.h"
 #include "ctl/pki/files.h"
 
 /* Limits each step of a search or a count, so that other pages get their turn. */
 #define SEARCH_NS (200 * CB_NS_PER_MS)
 #define NAMESPACES_SHOWN 25
-#define SCHEDULES_SHOWN 25
 #define WORKERS_SHOWN 200
 
 /* ---- reading ---- */
@@ -62,30 +61,6 @@ static json_t *get_groups(struct ctl_queue *q, const struct dashboard_args *a)
     struct ctl_tubes one = {0};
     json_t *answer = ctl_queue_tubes(q, a->tube, &one) ? ctl_groups_json(&one.pages[0]) : NULL;
     ctl_tubes_fini(&one);
-    return answer;
-}
-
-/* Lists those whose names begin with the filter, without their bodies. */
-static json_t *get_schedules(struct ctl_queue *q, const struct dashboard_args *a)
-{
-    struct ctl_schedules all = {0};
-    struct zone_files zones = {0};
-    size_t len = strlen(a->filter);
-    const char *from = cb_tube_name_is_valid(cb_span_str(a->filter)) ? a->filter : "";
-    json_t *answer = NULL;
-    if (ctl_schedules_read(q->leader, from, SCHEDULES_SHOWN, &all)) {
-        json_t *list = json_array();
-        for (uint32_t i = 0; i < all.n; i++) {
-            struct cb_schedule *s = &all.rows[i].definition;
-            s->body = CB_SPAN_NULL;
-            if (s->name.len >= len && memcmp(s->name.ptr, a->filter, len) == 0) {
-                json_array_append_new(list, ctl_schedule_json_with_progress(&all.rows[i], &zones));
-            }
-        }
-        answer = json_pack("{s:o,s:I}", "schedules", list, "total", (json_int_t)all.total);
-    }
-    zone_files_fini(&zones);
-    ctl_schedules_fini(&all);
     return answer;
 }
 
@@ -174,7 +149,7 @@ static const struct route {
     json_t *(*answer)(struct ctl_queue *q, const struct dashboard_args *a); /* NULL: see q->error */
     bool needs_tube;
     enum cb_op op;
-    bool spares_planned;
+    bool spares_planned, needs_schedule;
 } routes[] = {
     {"GET", "overview", get_overview, .needs_tube = false},
     {"GET", "outage", get_outage, .needs_tube = false},
@@ -185,7 +160,7 @@ static const struct route {
     {"GET", "finished", dashboard_get_finished, .needs_tube = true},
     {"GET", "policy", get_policy, .needs_tube = true},
     {"GET", "groups", get_groups, .needs_tube = true},
-    {"GET", "schedules", get_schedules, .needs_tube = false},
+    {"GET", "schedules", dashboard_get_schedules, .needs_tube = false},
     {"GET", "workers", get_workers, .needs_tube = true},
     {"GET", "namespaces", get_namespaces, .needs_tube = false},
     {"GET", "count", dashboard_get_count, .needs_tube = true, .op = CB_OP_JOB_DELETE},
@@ -203,6 +178,10 @@ static const struct route {
     {"POST", "clear", dashboard_post_batch, .op = CB_OP_JOB_DELETE},
     {"POST", "redrive", dashboard_post_batch, .op = CB_OP_REDRIVE},
     {"POST", "redrive-job", post_job, .op = CB_OP_REDRIVE},
+    {"POST", "run-schedule", dashboard_post_run_schedule, .needs_tube = true,
+     .needs_schedule = true},
+    {"POST", "pause-schedule", dashboard_post_pause_schedule, .needs_schedule = true},
+    {"POST", "resume-schedule", dashboard_post_resume_schedule, .needs_schedule = true},
 };
 
 static const struct route *find_route(const struct dashboard_call *call)
@@ -255,6 +234,7 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
            ctl_text_read_number(arg(r, "kicks", "0"), "a number", &a->kicks, error) &&
            ctl_text_read_number(arg(r, "reserves", "0"), "a number", &a->reserves, error) &&
            ctl_text_read_number(arg(r, "fingerprint", "0"), "a number", &a->fingerprint, error) &&
+           ctl_text_read_number(arg(r, "expected", "0"), "a number", &a->expected, error) &&
            ctl_text_read_number(arg(r, "kind", "0"), "a number", &a->kind, error) &&
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
 }
@@ -284,6 +264,9 @@ static struct path describe_target(const struct route *route, const struct dashb
 {
     if (route->answer == dashboard_post_batch) {
         return dashboard_selection_describe(a->list);
+    }
+    if (route->needs_schedule) {
+        return files_path("schedule=%s", a->schedule);
     }
     if (route->answer == post_pause_group) {
         return files_path("tube=%s group=%s seconds=%" PRIu32, a->tube, cb_log_quote(a->group).text,
@@ -349,6 +332,11 @@ static unsigned answer_call(struct dashboard_args *a, struct cb_buf *body)
     }
     if (route->answer == post_pause_group && a->group == NULL) {
         cb_buf_append_str(body, "the request has no group");
+        return 400;
+    }
+    if (route->needs_schedule &&
+        (a->schedule == NULL || !cb_tube_name_is_valid(cb_span_str(a->schedule)))) {
+        cb_buf_append_str(body, "the request has no valid name of a schedule");
         return 400;
     }
     a->op = route->op;

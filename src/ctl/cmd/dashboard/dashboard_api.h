@@ -31,10 +31,11 @@ struct dashboard_args {
     bool is_search; /* `grep` also matches as --where does */
     uint32_t state, condition, order, sort, seconds;
     uint64_t id, from, list, below_id, kicks, reserves, fingerprint;
-    uint64_t kind; /* of failed jobs, as dashboard_get_failures gives it; 0: any */
+    uint64_t kind;     /* of failed jobs, as dashboard_get_failures gives it; 0: any */
+    uint64_t expected; /* the schedule's manual runs, as the page saw them */
 };
 
-/* Returns whether the call changes jobs, or prepares a change. Any thread may call this. */
+/* Returns whether the call makes or prepares a change. Any thread may call this. */
 bool dashboard_api_needs_admin(const struct dashboard_call *call);
 /* Sets the call's reply. */
 void dashboard_api_answer(struct dashboard_overview *overview, struct dashboard_call *call);

@@ -28,11 +28,11 @@ export function showDialog(dialog) {
   return new Promise((resolve) => (dialog.onclose = () => dialog.open || resolve(dialog.returnValue)));
 }
 
-export async function agrees(verb, what, effect) {
+export async function agrees(verb, what, effect, { hasTime = verb === "Pause" } = {}) {
   setText($("question-title"), `${verb} ${what}?`);
   setText($("question-effect"), effect);
   setText($("yes"), verb);
   $("yes").classList.toggle("danger", verb === "Delete");
-  $("pause-time").hidden = verb !== "Pause";
+  $("pause-time").hidden = !hasTime;
   return (await showDialog($("question"))) === "yes";
 }

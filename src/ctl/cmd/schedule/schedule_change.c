@@ -3,11 +3,8 @@
 #include <unistd.h>
 
 #include "common/base/cb_mem.h"
-#include "common/sys/cb_clock.h"
-#include "common/sys/cb_random.h"
 #include "ctl/cli/cli_input.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_policies.h"
 #include "ctl/cmd/schedule/placeholders.h"
 #include "ctl/cmd/schedule/schedule_text.h"
@@ -25,9 +22,9 @@ struct run {
     struct cli *cli;
     struct ctl_schedule_change change;
     struct zone_files zones;
-    struct ctl_schedules input;   /* set and apply */
-    struct ctl_schedules planned; /* see ctl_schedules_await_plans */
-    bool is_paused;               /* pause and resume */
+    struct ctl_schedules input;      /* set and apply */
+    struct ctl_schedules planned;    /* see ctl_schedules_await_plans */
+    struct ctl_schedule_pause pause; /* pause and resume */
 };
 
 static void run_fini(void *data)
@@ -227,23 +224,11 @@ const struct cli_command cmd_schedule_set = {
 
 /* ---- pause, resume and remove ---- */
 
-static bool edit_pause(void *data, const struct ctl_schedules *before, struct cb_buf *changes)
-{
-    const struct run *r = data;
-    const struct ctl_schedule *old = schedule_text_find(before, r->change.only, &r->cli->error);
-    if (old != NULL && old->definition.is_paused != r->is_paused) {
-        struct cb_schedule s = old->definition;
-        s.is_paused = r->is_paused;
-        cb_schedule_put(changes, &s);
-    }
-    return old != NULL;
-}
-
 static enum cli_exit set_paused(struct cli *cli, bool is_paused)
 {
     struct run *r = run_create(cli);
-    r->change.edit = edit_pause;
-    r->is_paused = is_paused;
+    r->pause = (struct ctl_schedule_pause){cli->operands[0], is_paused, &cli->error};
+    r->change = ctl_schedule_pause_change(&r->pause);
     return change(r);
 }
 
@@ -298,7 +283,7 @@ static enum cli_exit run_remove(struct cli *cli)
     enum cli_exit status = change(r);
     /* A repeated removal succeeds, but a mistyped name must not go unnoticed. */
     if (status == CLI_DONE &&
-        schedule_text_find(&r->change.before, r->change.only, &cli->error) == NULL) {
+        ctl_schedules_require(&r->change.before, r->change.only, &cli->error) == NULL) {
         cli_print_error(cli);
     }
     return status;
@@ -421,30 +406,6 @@ const struct cli_command cmd_schedule_apply = {
 
 /* ---- run ---- */
 
-static enum cli_exit report_run(struct cli *cli, const struct cb_reply *reply)
-{
-    if (reply->code == CB_REPLY_DONE || reply->code == CB_REPLY_REPEATED) {
-        cb_buf_printf(&cli->out, cli->json ? "{\"id\":%" PRIu64 "}\n" : "%" PRIu64 "\n", reply->id);
-        return CLI_DONE;
-    }
-    if (reply->code == CB_REPLY_FULL) {
-        cb_buf_append_str(
-            &cli->error,
-            "no job was put: the tube, its namespace or the cluster is full; see "
-            "'coolbeans policy show TUBE', 'coolbeans namespace list' and 'coolbeans status'");
-    } else if (reply->id != 0) {
-        cb_buf_printf(&cli->error,
-                      "no job was put: the schedule has --overlap skip, and its previous job is "
-                      "unfinished; see 'coolbeans show %" PRIu64 "'",
-                      reply->id);
-    } else {
-        cb_buf_append_str(
-            &cli->error,
-            "another program has just run or removed this schedule; see 'coolbeans schedule list'");
-    }
-    return CLI_FAILED;
-}
-
 static enum cli_exit run_now(struct cli *cli)
 {
     struct run *r = run_create(cli);
@@ -453,31 +414,19 @@ static enum cli_exit run_now(struct cli *cli)
         return CLI_USAGE;
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    bool ok = q != NULL && ctl_schedules_read(q->leader, name, 1, &r->change.before);
     const struct ctl_schedule *s =
-        ok ? schedule_text_find(&r->change.before, name, &cli->error) : NULL;
+        q != NULL ? ctl_schedules_read_one(q->leader, name, &r->change.before) : NULL;
     if (s == NULL) {
         return CLI_FAILED;
     }
-    const struct cb_schedule_step step = {
-        .name = s->definition.name,
-        .kind = CB_STEP_MANUAL,
-        .expected = s->progress.counts[CB_SCHEDULE_MANUAL],
-        .time_s = (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S),
-        .token = cb_random()};
-    cb_schedule_step_put(&r->change.changes, &step);
-    const struct cb_command command = {.op = CB_OP_SCHEDULE_STEP,
-                                       .body = cb_buf_span(&r->change.changes)};
-    struct cb_reply reply;
-    if (ctl_admin_apply(q->leader, &command, 1, &reply)) {
-        return report_run(cli, &reply);
+    uint64_t id = 0;
+    enum ctl_schedule_run result =
+        ctl_schedule_run(q->leader, &s->definition, s->progress.counts[CB_SCHEDULE_MANUAL], &id);
+    if (result != CTL_SCHEDULE_RAN) {
+        return result == CTL_SCHEDULE_UNKNOWN ? CLI_UNKNOWN : CLI_FAILED;
     }
-    if (ctl_leader_has_refused(q->leader)) {
-        return CLI_FAILED;
-    }
-    cb_buf_append_str(&cli->error,
-                      ". The job may still be put; check with 'coolbeans schedule show NAME'");
-    return CLI_UNKNOWN;
+    cb_buf_printf(&cli->out, cli->json ? "{\"id\":%" PRIu64 "}\n" : "%" PRIu64 "\n", id);
+    return CLI_DONE;
 }
 
 const struct cli_command cmd_schedule_run = {

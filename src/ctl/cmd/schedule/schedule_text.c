@@ -329,14 +329,3 @@ void schedule_text_warn_of_zones(const struct ctl_schedule *rows,
         }
     }
 }
-
-const struct ctl_schedule *
-schedule_text_find(const struct ctl_schedules *all, const char *name, struct cb_buf *error)
-{
-    const struct ctl_schedule *row = ctl_schedules_find(all, cb_span_str(name));
-    if (row == NULL) {
-        cb_buf_printf(error, "there is no schedule '%s'; 'coolbeans schedule list' lists them",
-                      name);
-    }
-    return row;
-}

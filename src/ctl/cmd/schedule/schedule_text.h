@@ -38,8 +38,5 @@ void schedule_text_append_next(struct cb_buf *out, const json_t *object);
 void schedule_text_warn_of_zones(const struct ctl_schedule *rows,
                                  uint32_t n,
                                  struct zone_files *zones);
-/* Returns the row of that name, or NULL with an error. */
-const struct ctl_schedule *
-schedule_text_find(const struct ctl_schedules *all, const char *name, struct cb_buf *error);
 
 #endif

@@ -143,7 +143,7 @@ static enum cli_exit run_show(struct cli *cli)
     }
     struct view *v = view_read(cli, name, 1);
     const struct ctl_schedule *s =
-        v != NULL ? schedule_text_find(&v->all, name, &cli->error) : NULL;
+        v != NULL ? ctl_schedules_require(&v->all, name, &cli->error) : NULL;
     if (s == NULL) {
         return CLI_FAILED;
     }
