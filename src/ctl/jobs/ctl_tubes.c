@@ -18,6 +18,12 @@ static int by_name(const void *a, const void *b)
     return order != 0 ? order : (int)x.len - (int)y.len;
 }
 
+/* Of the troubles, the most serious symptom has the highest rank. */
+static uint64_t rank_of(struct diagnosis d)
+{
+    return d.concern == CONCERN_TROUBLE ? CONCERN_TROUBLE + SYMPTOM_END - d.symptom : d.concern;
+}
+
 static uint64_t key_of(const struct wire_tube_row *t, enum ctl_tube_order order)
 {
     return order == CTL_BY_AGE               ? t->oldest_ready_ms
@@ -26,7 +32,7 @@ static uint64_t key_of(const struct wire_tube_row *t, enum ctl_tube_order order)
            : order == CTL_BY_FAILED_ANYWHERE ? ctl_tube_failed(t) + t->failed_elsewhere
            : order == CTL_BY_RETRYING        ? t->retrying
            : order == CTL_BY_TROUBLE         ? diagnose(t).concern == CONCERN_TROUBLE
-           : order == CTL_BY_CONCERN         ? diagnose(t).concern
+           : order == CTL_BY_CONCERN         ? rank_of(diagnose(t))
            : order == CTL_BY_NAME            ? 0
            : order == CTL_BY_RUNS            ? ctl_tube_per_hour(t, t->activity.runs)
                                              : ctl_tube_jobs(t);

@@ -202,7 +202,7 @@ def incidents(options):
         await_all("every cause is shown", wanted, tool, page, began)
 
         troubles = sorted(name for name in wanted if wanted[name][1] == "trouble")
-        equal(page.texts("#troubles p a"), troubles, "the tubes that need attention")
+        equal(sorted(page.texts("#troubles p a")), troubles, "the tubes that need attention")
         troubles = sorted(["dead_letters-2", *troubles])
         equal(page.texts("#tube-rows a"), troubles + sorted(set(wanted) - set(troubles)), "the order of the rows")
         cron = manual.block("docs/operations/monitoring.md#without-prometheus").text

@@ -40,6 +40,43 @@ def a_broken_worker(options):
         until("the broken worker first", 30, lambda: page.texts("#worker-rows [data-text=failures]") == ["12", "0"])
 
 
+def many_troubles_on_a_phone(options):
+    def split_words(selector):
+        return page.value("""[...document.querySelectorAll(arguments[0])].filter(e => e.checkVisibility()).flatMap(e => {
+            const texts = document.createTreeWalker(e, NodeFilter.SHOW_TEXT), split = [], range = new Range();
+            while (texts.nextNode()) for (const word of texts.currentNode.data.matchAll(/\\S+/g)) {
+                range.setStart(texts.currentNode, word.index);
+                range.setEnd(texts.currentNode, word.index + word[0].length);
+                if (range.getClientRects().length > 1) split.push(word[0]);
+            }
+            return split;
+        })""", selector)
+
+    with (Cluster(options, "many", nodes=1) as c, c.client() as client,
+          c.tool.using(c.via_proxy).dashboard() as url, Browser() as page):
+        for i in range(14):
+            client.use("a" * (i + 1))  # the lengths move the end of the advice's line
+            for _ in range(10):
+                job = client.put(b"x")
+                client.reserve_job(job)
+                client.bury(job)
+        client.use("paused")
+        client.put(b"x")
+        client.pause_tube("paused", 3600)
+        client.watch_only(["notifications"])
+        client.use("notifications")
+        client.put(b"x")
+        client.reserve(0)
+        page.screen(360, 740)
+        page.get(url)
+        page.sees("#more-troubles", " 2 ")
+        page.sees("#attention-note", " 1 ")
+        equal(split_words("#troubles li .note"), [], "the split words of commands")
+        page.get(f"{url}#?view=workers")
+        page.sees("#worker-rows [data-text=tubes]", "notifications")
+        equal(split_words("#worker-rows [data-text=tubes]"), [], "the split names of tubes")
+
+
 def a_blocked_schedule(options):
     with Cluster(options, "schedule", nodes=1) as c, Browser() as page:
         tool = c.tool.using(c.via_proxy)
@@ -85,4 +122,4 @@ def hung_commands(options):
 
 
 if __name__ == "__main__":
-    testing.main([a_broken_worker, a_blocked_schedule, hung_commands])
+    testing.main([a_broken_worker, many_troubles_on_a_phone, a_blocked_schedule, hung_commands])

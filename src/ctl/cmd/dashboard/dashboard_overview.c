@@ -261,6 +261,15 @@ static bool is_of_concern(const struct wire_tube_row *t, const void *lists_origi
     return ctl_tube_listed_concern(t, *(const bool *)lists_origins) != CONCERN_NORMAL;
 }
 
+static size_t count_troubles(const struct ctl_tubes *tubes, bool lists_origins)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < tubes->n; i++) {
+        n += ctl_tube_listed_concern(&tubes->rows[i], lists_origins) == CONCERN_TROUBLE;
+    }
+    return n;
+}
+
 static json_t *rows_json(const struct wire_tube_row *const *rows, size_t n)
 {
     json_t *list = json_array();
@@ -296,6 +305,8 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
                                CONCERNS_SHOWN);
     ctl_json_set(answer, "concerns", rows_json(rows, cb_min(n, CONCERNS_SHOWN)));
     ctl_json_set_number(answer, "more_concerns", cb_excess(n, CONCERNS_SHOWN));
+    size_t troubles = n > CONCERNS_SHOWN ? count_troubles(&o->tubes, lists_origins) : 0;
+    ctl_json_set_number(answer, "more_troubles", cb_excess(troubles, CONCERNS_SHOWN));
     n = ctl_tubes_first(&o->tubes,
                         query->order == CTL_BY_FAILED ? CTL_BY_FAILED_ANYWHERE : query->order,
                         is_listed, query->filter, rows, TUBES_SHOWN);

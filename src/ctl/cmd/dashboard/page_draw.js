@@ -2,9 +2,16 @@
 
 export const $ = (id) => document.getElementById(id);
 
+// Browsers break lines after a hyphen, which would split an option of a command.
+function keptTogether(word) {
+  return word.includes("-") ? Object.assign(document.createElement("span"), { className: "word", textContent: word }) : word;
+}
+
 // Text that has not changed is left alone: it may be selected, or be read aloud again.
 export function setText(element, value) {
-  if (element.textContent !== String(value)) element.textContent = value;
+  if (element.textContent === String(value)) return;
+  if ("commands" in element.dataset) element.replaceChildren(...value.split(/(\s+)/).map(keptTogether));
+  else element.textContent = value;
 }
 
 export function fill(row, values) {

@@ -36,7 +36,10 @@ export default {
       drawRows(list, "concern", tubes, (tube) => tube.name, drawConcern);
       list.parentElement.hidden = !tubes.length;
     }
-    setText($("attention-note"), overview.more_concerns ? `Jobs wait in ${count(overview.more_concerns, "more tube")}.` : "");
+    const troubles = overview.more_troubles;
+    const notices = overview.more_concerns - troubles;
+    setText($("more-troubles"), troubles ? `And ${count(troubles, "more tube")} in trouble; see the table below.` : "");
+    setText($("attention-note"), notices ? `Jobs wait in ${count(notices, "more tube")}.` : "");
     drawSchedules(overview);
     drawWelcome(overview);
   },

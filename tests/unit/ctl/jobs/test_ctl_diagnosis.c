@@ -372,6 +372,19 @@ static void dead_letters_are_listed_once(CB_UNUSED void **unused)
                      CONCERN_TROUBLE);
 }
 
+static void the_most_serious_trouble_comes_first(CB_UNUSED void **unused)
+{
+    struct wire_tube_row rows[] = {{NAME("a"), .ready = 1, .pause_left_ms = 9000},
+                                   {NAME("b"), .buried = 10},
+                                   {NAME("c"), .flow.runs = 10, .flow.failures = 10},
+                                   {NAME("d"), OPEN(1)}};
+    struct ctl_tubes tubes = {.rows = rows, .n = 4};
+    ctl_tubes_sort(&tubes, CTL_BY_CONCERN);
+    for (size_t i = 0; i < tubes.n; i++) {
+        assert_int_equal(rows[i].name.ptr[0], "dcba"[i]);
+    }
+}
+
 static void rates_cover_the_last_minute(CB_UNUSED void **unused)
 {
     struct jsm_script *s = jsm_script_create(false);
@@ -408,6 +421,7 @@ int main(void)
         cmocka_unit_test(a_postponed_run_has_neither_finished_nor_failed),
         cmocka_unit_test(expiry_is_trouble_only_in_the_tube_that_has_lost_the_jobs),
         cmocka_unit_test(dead_letters_are_listed_once),
+        cmocka_unit_test(the_most_serious_trouble_comes_first),
         cmocka_unit_test(rates_cover_the_last_minute),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
