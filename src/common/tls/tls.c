@@ -250,6 +250,10 @@ static bool check_chain(struct tls *t, const struct material *m, int purpose, st
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
     for (int i = 0; ok && i < sk_X509_num(chain); i++) {
         depend_on(t, sk_X509_value(chain, i));
+        uint64_t until_s = tls_x509_expires_s(sk_X509_value(chain, i));
+        if (i > 0 && (t->ca_expires_s == 0 || until_s < t->ca_expires_s)) {
+            t->ca_expires_s = until_s;
+        }
     }
     if (!ok) {
         cb_buf_printf(error, "%s: %s", t->path, tls_x509_explain(X509_STORE_CTX_get_error(check)));
@@ -481,4 +485,9 @@ uint64_t tls_expires_s(const struct tls *t)
 uint64_t tls_renew_by_s(const struct tls *t)
 {
     return t != NULL ? t->renew_by_s : 0;
+}
+
+uint64_t tls_ca_expires_s(const struct tls *t)
+{
+    return t->ca_expires_s;
 }

@@ -69,6 +69,8 @@ struct cb_trust tls_trust(const struct tls *t);
 uint64_t tls_expires_s(const struct tls *t);
 /* Returns the Unix time from which to warn about that expiry; 0 when `t` is NULL. */
 uint64_t tls_renew_by_s(const struct tls *t);
+/* Returns the Unix time at which the first CA of its chain expires; 0 with TLS_ROLE_NONE. */
+uint64_t tls_ca_expires_s(const struct tls *t);
 /* Returns that time for one certificate: when a quarter of its lifetime is left, but at most 30
  * days. Tools that renew automatically do so earlier, with a third left. */
 uint64_t tls_renewal_time_s(uint64_t not_before_s, uint64_t not_after_s);

@@ -43,6 +43,7 @@ struct tls {
     uint64_t valid_from_s;
     uint64_t renew_by_s;
     uint64_t expires_s;
+    uint64_t ca_expires_s;
     uint64_t reminded_s;
     uint64_t generation;
 };

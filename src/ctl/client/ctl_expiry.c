@@ -4,6 +4,9 @@
 #include <stdio.h>
 
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_installed.h"
+
+#define ASK_DOCTOR "'coolbeans doctor' prints the fix."
 
 enum { DAY_S = 86400, NAME_WIDTH = 32 };
 #define WARNING_DAYS 30 /* for releases that do not report a renewal date */
@@ -30,6 +33,7 @@ struct certificate {
     const char *holder;
     struct cb_span name;
     uint64_t expires_s, renew_by_s;
+    const char *advice;
 };
 
 static void add(struct ctl_expiry *e, const struct certificate *c, uint64_t now_s)
@@ -39,11 +43,15 @@ static void add(struct ctl_expiry *e, const struct certificate *c, uint64_t now_
         return;
     }
     struct cb_buf text = CB_BUF_NULL;
-    cb_buf_printf(&text, "A certificate of %s ", c->holder);
-    (void)ctl_text_escape(&text, c->name, NAME_WIDTH);
+    if (c->expires_s == ctl_installed_certificate().ca_expires_s) {
+        cb_buf_printf(&text, "The CA %s. See \"Changing the CA\" in operations/tls.md.", v.text);
+    } else {
+        cb_buf_printf(&text, "A certificate of %s ", c->holder);
+        (void)ctl_text_escape(&text, c->name, NAME_WIDTH);
+        cb_buf_printf(&text, " %s. %s", v.text, c->advice);
+    }
     e->expires_s = c->expires_s;
-    (void)snprintf(e->warning, sizeof(e->warning), "%.*s %s. 'coolbeans doctor' prints the fix.",
-                   CTL_TEXT(cb_buf_span(&text)), v.text);
+    (void)snprintf(e->warning, sizeof(e->warning), "%.*s", CTL_TEXT(cb_buf_span(&text)));
     cb_buf_fini(&text);
 }
 
@@ -65,14 +73,20 @@ bool ctl_expiry_has_certificate(const struct wire_status *status)
 void ctl_expiry_add(struct ctl_expiry *e, const struct wire_status *status)
 {
     const uint64_t now_s = status->wall_ms / 1000;
-    const struct certificate own = {"the node", status->name,
-                                    counter(status, "certificate_expires_s"),
-                                    counter(status, "certificate_renew_by_s")};
-    add(e, &own, now_s);
+    const struct certificate node = {"the node", status->name,
+                                     counter(status, "certificate_expires_s"),
+                                     counter(status, "certificate_renew_by_s"), ASK_DOCTOR};
+    add(e, &node, now_s);
     for (uint32_t i = 0; i < status->n_proxies; i++) {
         const struct wire_proxy *p = &status->proxies[i];
         const struct certificate its = {"the proxy on", cb_span_str(p->host),
-                                        p->certificate_expires_s, p->certificate_renew_by_s};
+                                        p->certificate_expires_s, p->certificate_renew_by_s,
+                                        ASK_DOCTOR};
         add(e, &its, now_s);
     }
+    /* A team cannot run `doctor`. */
+    const struct ctl_certificate own = ctl_installed_certificate();
+    const struct certificate tool = {"this tool's identity", cb_span_str(own.name), own.expires_s,
+                                     own.renew_by_s, "Renew it with 'coolbeans cluster renew'."};
+    add(e, &tool, now_s);
 }

@@ -23,7 +23,7 @@ struct ctl_expiry {
     char warning[256]; /* about the first to expire; empty if none is due for renewal */
 };
 
-/* Adds the node that sent `status`, and the proxies that it lists. Uses that node's clock. */
+/* Adds the node that sent `status`, its proxies, and this tool's identity, by that node's clock. */
 void ctl_expiry_add(struct ctl_expiry *e, const struct wire_status *status);
 
 #endif

@@ -120,6 +120,16 @@ struct cb_trust ctl_installed_trust(void)
     return tls_trust(rpc_tls());
 }
 
+struct ctl_certificate ctl_installed_certificate(void)
+{
+    const struct tls *t = rpc_tls();
+    if (t == NULL) {
+        return (struct ctl_certificate){.name = ""};
+    }
+    return (struct ctl_certificate){tls_identity(t)->name, tls_expires_s(t), tls_renew_by_s(t),
+                                    tls_ca_expires_s(t)};
+}
+
 void ctl_installed_renew(void)
 {
     struct cb_buf text = CB_BUF_NULL;

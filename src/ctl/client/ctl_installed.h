@@ -42,6 +42,16 @@ const char *ctl_installed_cluster(void);
 const char *ctl_installed_namespace(void);
 /* Returns all zeros if no identity is in use. */
 struct cb_trust ctl_installed_trust(void);
+
+/* The times are those of tls.h. A daemon reports only the earliest expiry in its chain; if that is
+ * `ca_expires_s`, no renewal can help. */
+struct ctl_certificate {
+    const char *name;
+    uint64_t expires_s, renew_by_s, ca_expires_s;
+};
+
+/* Returns an empty name and zeros if no identity is in use. */
+struct ctl_certificate ctl_installed_certificate(void);
 /* For a command that runs for months: loads that certificate again if its file has changed. An
  * invalid replacement is logged and ignored. */
 void ctl_installed_renew(void);

@@ -346,7 +346,10 @@ static bool append_list(const struct authority *a, struct cb_buf *out)
 
 static bool refuse_ca(const struct authority *a, struct cb_buf *error)
 {
-    return CB_FAIL(error, "ca.key and ca.crt in %s are corrupt, expired or do not match", a->dir);
+    return CB_FAIL(error,
+                   "ca.key and ca.crt in %s are corrupt, expired or do not match; "
+                   "if no backup is valid, see \"Changing the CA\" in operations/tls.md",
+                   a->dir);
 }
 
 bool authority_issue_list(const struct authority *a, struct cb_buf *error)
@@ -390,7 +393,7 @@ static void tell(const struct authority *a, const struct holder *h, time_t until
            h->address.host, h->ns, date);
 }
 
-bool authority_issue(const struct authority *a,
+bool authority_issue(struct authority *a,
                      const struct holder *h,
                      uint64_t days,
                      struct cb_buf *error)
@@ -401,7 +404,10 @@ bool authority_issue(const struct authority *a,
     struct cb_buf text = CB_BUF_NULL;
     struct tls_validity validity = lasting(days);
     uint64_t ca_until_s = tls_issue_expires_s(cb_buf_span(&a->ca));
-    validity.until_s = ca_until_s < validity.until_s ? ca_until_s : validity.until_s;
+    if (ca_until_s < validity.until_s) {
+        validity.until_s = ca_until_s;
+        a->has_shortened = true;
+    }
     cb_buf_printf(&text,
                   "# For 'coolbeans install'. Keep it secret: it gives access to the cluster %s.\n",
                   a->cluster);

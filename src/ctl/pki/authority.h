@@ -25,7 +25,8 @@ struct authority {
     const char *dir;
     char cluster[TLS_NAME_MAX];
     struct cb_buf ca;
-    bool is_new; /* its nodes are to found the cluster; later ones join it */
+    bool is_new;        /* its nodes are to found the cluster; later ones join it */
+    bool has_shortened; /* a bundle, to the CA's own expiry */
     struct holder *holders;
     size_t count;
 };
@@ -52,10 +53,8 @@ CB_MUST_USE bool authority_save(const struct authority *a, struct cb_buf *error)
 void authority_fini(struct authority *a);
 
 /* Writes the holder's bundle, with new keys, and prints a line about it. */
-CB_MUST_USE bool authority_issue(const struct authority *a,
-                                 const struct holder *h,
-                                 uint64_t days,
-                                 struct cb_buf *error);
+CB_MUST_USE bool
+authority_issue(struct authority *a, const struct holder *h, uint64_t days, struct cb_buf *error);
 /* Writes AUTHORITY_LIST with all revoked names. */
 CB_MUST_USE bool authority_issue_list(const struct authority *a, struct cb_buf *error);
 

@@ -6,7 +6,7 @@ import subprocess
 from cbtest import dashboard, testing
 from cbtest.bundles import SOON_S, Bundles, days_ago
 from cbtest.cluster import Cluster
-from cbtest.testing import equal, until
+from cbtest.testing import check, equal, until
 
 LIFE_S = 20
 DAY_S = 86400
@@ -74,6 +74,27 @@ def a_warning_comes_first(options):
                 equal(done.returncode, status, f"{name} after {days} days")
 
 
+def a_persons_bundle_and_the_ca(options):
+    def fixes():
+        findings = c.tool.json("doctor", c.via_nodes, code=None)["findings"]
+        return {f["check"]: f["fix"] for f in findings if f["check"].endswith("_expires")}
+
+    def renew(*words, **how):
+        return c.tool("cluster", "renew", "--dir", "shop", *words, **how).stderr
+
+    with Cluster(options, "ca", nodes=1, start=False) as c:
+        c.use_tls(Bundles(c, days=7300, age_days=7290))
+        c.start_all()
+        check("Changing the CA" in c.tool("status", c.via_nodes).stdout, "status does not name the procedure")
+        check("#changing-the-ca" in fixes()["certificate_expires"], "doctor does not name the procedure")
+        check("Changing the CA" in renew(), "the renewal does not name the procedure")
+        equal(renew("admin", "--days", 100, prefix=days_ago(95)), "", "the warning for a bundle that ends earlier")
+        check("admin" in c.tool("status", c.via_nodes).stdout, "status does not name the person")
+        check("renew admin" in fixes()["identity_expires"], "doctor does not name the person")
+        with c.tool.using(c.via_nodes).dashboard() as url:
+            check("admin" in dashboard.call(url, "GET", "overview")["cluster"]["expiry"], "the page does not warn")
+
+
 def a_follower_without_a_proxy(options):
     with Cluster(options, "follower", start=False) as c:
         c.use_tls(Bundles(c, days=200, age_days=98))
@@ -91,4 +112,5 @@ def a_follower_without_a_proxy(options):
 
 
 if __name__ == "__main__":
-    testing.main([an_expiry, a_warning_comes_first, a_follower_without_a_proxy, an_issuing_ca_without_its_root])
+    testing.main([an_expiry, a_warning_comes_first, a_persons_bundle_and_the_ca, a_follower_without_a_proxy,
+                  an_issuing_ca_without_its_root])

@@ -6,7 +6,6 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_clock.h"
-#include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_repair.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_queue.h"
@@ -143,6 +142,7 @@ void doctor_facts_gather(struct doctor_facts *f,
     ctl_status_ask_closely(&f->status, t->v, t->n, ctl_targets_timeout_ms(t));
     f->status.given_nodes = given_nodes;
     f->own_trust = ctl_installed_trust();
+    f->own_certificate = ctl_installed_certificate();
     ctl_repair_find_moved(&f->status, ctl_targets_timeout_ms(t));
     for (unsigned i = 0; i < f->status.n; i++) {
         f->members[i] = member_of(&f->status.members[i]);

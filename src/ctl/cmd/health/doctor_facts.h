@@ -8,6 +8,7 @@
 #define CB_CTL_CMD_HEALTH_DOCTOR_FACTS_H
 
 #include "common/wire/wire_cluster.h"
+#include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_policies.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/ctl_targets.h"
@@ -55,6 +56,7 @@ struct doctor_facts {
     struct ctl_largest largest;
     struct ctl_history_survey history; /* empty unless the caller fills it */
     struct cb_trust own_trust;         /* of this tool's identity */
+    struct ctl_certificate own_certificate;
 };
 
 /* `given_nodes` is the value of --nodes, or NULL. */

@@ -149,13 +149,36 @@ static void judge_memory(const struct visit *v, uint64_t used, uint64_t limit)
     judge_use(v, &check_memory, used / CB_MIB, limit / CB_MIB, "MiB of memory");
 }
 
-static void judge_certificate(const struct visit *v, uint64_t expires_s, uint64_t renew_by_s)
+static void judge_expiry(const struct visit *v,
+                         const struct doctor_check *check,
+                         const char *what,
+                         uint64_t expires_s,
+                         uint64_t renew_by_s)
 {
     const struct ctl_expiry_verdict e = ctl_expiry_check(expires_s, renew_by_s, v->facts->now_s);
-    if (e.is_due) {
-        found(v, e.has_expired ? &check_certificate_expired : &check_certificate_expires,
-              "its certificate %s", e.text);
+    if (e.is_due && expires_s == v->facts->own_certificate.ca_expires_s) {
+        struct cb_buf *fix = found(v, check, "the CA of %s %s", what, e.text);
+        cb_buf_clear(fix);
+        cb_buf_append_str(fix, "no renewed bundle outlasts the CA; follow the steps of "
+                               "operations/tls.md#changing-the-ca");
+    } else if (e.is_due) {
+        found(v, check, "%s %s", what, e.text);
     }
+}
+
+static void judge_certificate(const struct visit *v, uint64_t expires_s, uint64_t renew_by_s)
+{
+    bool has_expired = expires_s <= v->facts->now_s;
+    judge_expiry(v, has_expired ? &check_certificate_expired : &check_certificate_expires,
+                 "its certificate", expires_s, renew_by_s);
+}
+
+static void judge_identity(struct visit v)
+{
+    const struct ctl_certificate *own = &v.facts->own_certificate;
+    v.subject = v.advice.name = own->name;
+    judge_expiry(&v, &check_identity_expires, "the certificate that this tool uses", own->expires_s,
+                 own->renew_by_s);
 }
 
 static void judge_version(const struct visit *v, const char *version)
@@ -592,6 +615,7 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
     v.advice = ctl_repair_subject(s, NULL);
     *out = (struct doctor_report){.n = 0};
     judge_quorum(&v);
+    judge_identity(v);
     if (v.leader != NULL) {
         judge_policies(&v);
         judge_blocked_groups(&v);

@@ -26,7 +26,7 @@ struct doctor_check {
 struct doctor_finding {
     const struct doctor_check *check;
     enum doctor_severity severity;
-    char subject[DOCTOR_LABEL_MAX]; /* "cluster", a member, a proxy's label or a tube */
+    char subject[DOCTOR_LABEL_MAX]; /* "cluster", a member, a proxy, a tube or an identity */
     char seen[CB_WAITS_TEXT_MAX + 3 * CB_ADDRESS_MAX];
     struct cb_buf fix;
 };

@@ -27,7 +27,7 @@ static struct authority *authority_of(struct cli *cli, const char *default_dir)
     return a;
 }
 
-static bool issue(struct cli *cli, const struct authority *a, const struct holder *h)
+static bool issue(struct cli *cli, struct authority *a, const struct holder *h)
 {
     const struct ca_options *o = cli->options;
     /* A cluster that is left alone must keep running, but a person's access should end. */
@@ -36,13 +36,23 @@ static bool issue(struct cli *cli, const struct authority *a, const struct holde
     return authority_issue(a, h, o->days != 0 ? o->days : default_days, &cli->error);
 }
 
-static bool issue_all(struct cli *cli, const struct authority *a)
+static bool issue_all(struct cli *cli, struct authority *a)
 {
     bool ok = true;
     for (size_t i = 0; ok && i < a->count; i++) {
         ok = a->holders[i].role == TLS_ROLE_NONE || issue(cli, a, &a->holders[i]);
     }
     return ok;
+}
+
+static void warn_if_shortened(const struct authority *a)
+{
+    if (a->has_shortened) {
+        (void)fflush(stdout);
+        fputs("\nwarning: the CA's own expiry limits the bundles, and no renewal extends it. "
+              "Before that date, follow \"Changing the CA\" in operations/tls.md.\n",
+              stderr);
+    }
 }
 
 static bool add_founder(struct cli *cli, struct authority *a, const char *text)
@@ -114,6 +124,7 @@ static enum cli_exit run_bundle(struct cli *cli)
                "(or 'coolbeans member replace')\n",
                h->name, address);
     }
+    warn_if_shortened(a);
     return CLI_DONE;
 }
 
@@ -133,6 +144,7 @@ static enum cli_exit run_renew(struct cli *cli)
         }
     }
     puts("\nInstall each bundle on its host, in any order. No restart is needed.");
+    warn_if_shortened(a);
     return CLI_DONE;
 }
 
@@ -226,7 +238,9 @@ const struct cli_command cmd_cluster_renew = {
     .operands = "[NAME...]",
     .most = INT_MAX,
     .summary = "reissue bundles with new certificates",
-    .description = "Reissues the named bundles, or all of them, with new keys and certificates.",
+    .description = "Reissues the named bundles, or all of them, with new keys and certificates. "
+                   "An earlier --days is not remembered: without that option, each bundle gets the "
+                   "default lifetime.",
     .examples = "coolbeans cluster renew --dir prod",
     .effect = CLI_CHANGES,
     CLI_OPTIONS(ca_options, ca_flags),

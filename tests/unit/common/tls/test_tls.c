@@ -143,6 +143,11 @@ static void a_certificate_ends_with_its_ca(void **state)
     assert_true(tls_open(&ca, &config, TLS_ROLE_NONE, &error));
     assert_int_equal(tls_expires_s(t), tls_expires_s(ca));
     tls_close(t);
+    config.cert = kit_issue(KIT_OURS, KIT_NODE, 1);
+    assert_true(tls_open(&t, &config, TLS_ROLE_NODE, &error));
+    assert_int_equal(tls_ca_expires_s(t), tls_expires_s(ca));
+    assert_true(tls_expires_s(t) < tls_expires_s(ca));
+    tls_close(t);
     tls_close(ca);
 }
 

@@ -258,6 +258,29 @@ static void faults_of_proxies(void **state)
     expect("p:1 certificate_expired, p:1 clients");
 }
 
+static void the_tools_identity_is_a_note_and_the_ca_has_its_own_fix(void **state)
+{
+    (void)state;
+    struct doctor_report r;
+    healthy(3);
+    facts.own_certificate = (struct ctl_certificate){"bob", NOW_S + DAY_S, NOW_S + 1, 0};
+    expect("");
+    facts.own_certificate =
+        (struct ctl_certificate){"bob", NOW_S + DAY_S, NOW_S, NOW_S + 9 * DAY_S};
+    facts.members[1].certificate_expires_s = NOW_S + 9 * DAY_S;
+    facts.members[2].certificate_expires_s = NOW_S + 8 * DAY_S;
+    doctor_judge(&facts, &r);
+    assert_int_equal(r.n, 3);
+    const char *of_ca = text_of(&r.findings[0].fix);
+    assert_true(strstr(of_ca, "#changing-the-ca") != NULL &&
+                strstr(of_ca, "cluster renew") == NULL);
+    assert_non_null(strstr(text_of(&r.findings[1].fix), "cluster renew"));
+    assert_non_null(strstr(text_of(&r.findings[2].fix), "cluster renew bob"));
+    assert_int_equal(r.findings[2].severity, DOCTOR_NOTE);
+    doctor_report_fini(&r);
+    expect("n2 certificate_expires, n3 certificate_expires, bob identity_expires");
+}
+
 static void revocations_that_are_not_in_effect(void **state)
 {
     (void)state;
@@ -591,6 +614,7 @@ int main(void)
         cmocka_unit_test(faults_of_members),
         cmocka_unit_test(resources_on_both_sides_of_their_bounds),
         cmocka_unit_test(faults_of_proxies),
+        cmocka_unit_test(the_tools_identity_is_a_note_and_the_ca_has_its_own_fix),
         cmocka_unit_test(revocations_that_are_not_in_effect),
         cmocka_unit_test(settings_that_are_unsafe_unequal_or_pending),
         cmocka_unit_test(a_fix_names_the_host_of_a_proxy),
