@@ -35,8 +35,9 @@ STORED_TUBE_FIELDS = dict.fromkeys(
 SHARED = {"policy", "extras", "activity"}
 # Feature -> the other features that it uses, and why. Prefer an event in the seam to a new row.
 USES = {
-    "activity": {"failure": "a dead letter is no part of a backlog"},
+    "activity": {"edit": "an edit is no run", "failure": "a dead letter is no part of a backlog"},
     "capacity": {"namespace": "a namespace has caps, and shares the table of tubes"},
+    "edit": {"failure": "a dead letter is never edited"},
     "event": {
         "failure": "a dead letter is kept with its origin, and another connection may send a run's error",
         "group": "an event names the job's group",
@@ -52,7 +53,10 @@ USES = {
         "namespace": "the largest one loses a gate, and they share the table of pauses",
         "pause": "a group's pause keeps its tube, as a tube's pause does",
     },
-    "group": {"failure": "the cause of a delay shows that a job waits for its worker"},
+    "group": {
+        "edit": "an edit is no attempt that blocks a group",
+        "failure": "the cause of a delay shows that a job waits for its worker",
+    },
     "namespace": {"failure": "a dead letter counts toward its origin"},
     "operator": {"unique": "a delete must not take the work of a put that has matched the job"},
     "pause": {"capacity": "a pause can create a tube"},
@@ -63,6 +67,7 @@ USES = {
     },
     "retry": {
         "capacity": "a redrive can create a tube",
+        "edit": "a job whose counts are reset has still run",
         "failure": "a dead letter stores its origin and cause, and a redrive clears them",
     },
     "schedule": {

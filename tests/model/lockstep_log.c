@@ -278,6 +278,13 @@ static struct cb_command make_operation(struct cb_rng *rng,
             q.body = make_grouped_body(rng);
             add_loaded_group(rng, m, &x);
         }
+        if (m->level >= JSM_LEVEL_KICK_ORDER && percent(rng, 50)) {
+            x = (struct cb_extras){.group = x.group,
+                                   .place = x.place,
+                                   .edits = below(rng, 3),
+                                   .has_run = percent(rng, 20)};
+            q.timeouts = 0;
+        }
         struct cb_buf bytes = CB_BUF_NULL;
         cb_extras_put(&bytes, percent(rng, 50) ? &x : &(struct cb_extras){0}, JSM_LEVEL_MAX);
         q.extras = keep(&bytes);

@@ -150,6 +150,9 @@ struct model_job {
     bool is_current;     /* that put was no retry by a worker */
     uint32_t matches;    /* puts, from feature level 8 on */
     bool has_error;
+    uint32_t edits;
+    bool has_run;                /* before its counts were reset */
+    enum cb_state editable_from; /* reserved: its state before, if that may be an edit; else 0 */
     /* The model numbers versions differently, so whoever lists the job below level 8 sets these. */
     uint64_t listed_revision, listed_order;
     bool was_listed_unreserved;
@@ -270,11 +273,13 @@ struct model {
     struct model_recent *recent; /* oldest first */
     uint32_t n_resends, n_standbys, n_recent;
     uint64_t recent_after; /* the time of the newest put that `recent` has given up, or 0 */
-    const struct model_tube *kept_tube; /* a standby is being put into it */
-    bool is_watching;                   /* while a watch is refused */
-    uint64_t withheld_id;               /* during a RESERVE_AGAIN whose reservation has ended */
-    bool is_repeated_grant;             /* during RESERVE_AGAIN, which makes no new reservation */
-    bool is_by_id;                      /* during reserve-job, which no policy holds back */
+    const struct model_tube *kept_tube;  /* a standby is being put into it */
+    bool is_watching;                    /* while a watch is refused */
+    uint64_t withheld_id;                /* during a RESERVE_AGAIN whose reservation has ended */
+    bool is_repeated_grant;              /* during RESERVE_AGAIN, which makes no new reservation */
+    uint64_t n_edits, n_edits_after_gap; /* the latter: its proxy was detached meanwhile */
+    uint64_t edited_keys; /* a bit for each policy key that a tube had during an edit */
+    bool is_by_id;        /* during reserve-job, which no policy holds back */
     /* NULL, or told of each job that a closing connection holds, and if its reservation counts. */
     void (*on_closed_grant)(
         void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);

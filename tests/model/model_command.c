@@ -130,13 +130,44 @@ pause_tube(struct model *m, struct model_conn *c, uint64_t request, const struct
     model_pause(m, q);
 }
 
+static bool is_edit(const struct model_job *j, const struct cb_command *q)
+{
+    bool changes_priority = j->editable_from == CB_STATE_READY && q->delay == 0 && q->pri != j->pri;
+    return !j->has_error && (j->editable_from == CB_STATE_DELAYED || changes_priority);
+}
+
+static void edit(struct model *m, struct model_job *j, const struct cb_command *q)
+{
+    uint64_t delay_ns = q->delay * CB_NS_PER_S;
+    m->n_edits++;
+    m->n_edits_after_gap += j->is_blameless;
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        m->edited_keys |= (uint64_t)(model_policy(m, j->tube, key) != NULL) << key;
+    }
+    model_group_leave_state(m, j);
+    model_end_run(m, j);
+    j->pri = q->pri;
+    j->delay = q->delay;
+    j->releases++;
+    j->edits++;
+    j->due_age = cb_clamp(m->now + delay_ns - j->created, 1, CB_CLUSTER_CLOCK_MAX);
+    if (delay_ns > 0) {
+        model_group_leave_order(m, j);
+    }
+    if (!model_supersede_retry(m, j, delay_ns)) {
+        model_make_ready_or_delayed(m, j, q->delay);
+    }
+}
+
 static void
 release(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct model_job *j = model_job(m, q->id);
     bool mine = j != NULL && j->state == CB_STATE_RESERVED && j->holder == c;
     model_answer_plain(m, c, request, mine ? JSM_RELEASED : JSM_NOT_FOUND);
-    if (mine) {
+    if (mine && is_edit(j, q)) {
+        edit(m, j, q);
+    } else if (mine) {
         if (m->level < JSM_LEVEL_OPERATOR) {
             j->due_age = q->delay * CB_NS_PER_S; /* nothing else could be stored */
         } else if (q->delay != j->delay && j->due_age == 0) {

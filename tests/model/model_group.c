@@ -94,8 +94,8 @@ static bool is_in_first_attempt(const struct model_job *j)
         j->holder->session->detached) {
         return false;
     }
-    return (settled_state(j) == CB_STATE_READY && j->reserves == 0) ||
-           (settled_state(j) == CB_STATE_RESERVED && j->reserves <= 1);
+    return (settled_state(j) == CB_STATE_READY && model_runs(j) == 0) ||
+           (settled_state(j) == CB_STATE_RESERVED && model_runs(j) <= 1);
 }
 
 struct census {
@@ -314,7 +314,7 @@ struct jsm_group_view model_view_group(const struct model *m, const struct model
     enum cb_state state = settled_state(c.first);
     v.is_throttled = c.ready > 0 && (v.gate != CB_GATE_OPEN || !may_run(m, c.first, rules) ||
                                      (rules.is_ordered && state != CB_STATE_READY));
-    if (rules.is_ordered && c.placed > 1 && (state != CB_STATE_READY || c.first->reserves > 0)) {
+    if (rules.is_ordered && c.placed > 1 && (state != CB_STATE_READY || model_runs(c.first) > 0)) {
         v.blocker = c.first->id;
         v.blocker_state = state;
         v.blocked_ns = m->now - (j->group_started != 0 ? j->group_started : c.first->created);
@@ -382,7 +382,7 @@ void model_group_load(struct model *m, struct model_job *j, const struct cb_extr
     if (j->group.len == 0) {
         return;
     }
-    bool was_due = j->state != CB_STATE_DELAYED || j->reserves > 0;
+    bool was_due = j->state != CB_STATE_DELAYED || model_runs(j) > 0;
     j->place = had_group ? x->place : was_due;
     m->last_order = cb_max(m->last_order, j->place);
     model_group_enter_tube(m, j);
@@ -405,10 +405,11 @@ void model_group_take_turn(struct model *m, const struct model_job *j)
     if (j->group.len == 0 && j->tube->groups.n_jobs > 0) {
         j->tube->groups.turn = now;
     }
+    bool starts = model_runs(j) == 1 && (j->editable_from == 0 || group_of(m, j).first == j);
     for (uint32_t i = 0; j->group.len > 0 && i < m->n_jobs; i++) {
         if (share_group(m->jobs[i], j)) {
             m->jobs[i]->group_turn = now;
-            m->jobs[i]->group_started = j->reserves == 1 ? m->now : j->group_started;
+            m->jobs[i]->group_started = starts ? m->now : j->group_started;
         }
     }
 }
@@ -423,10 +424,10 @@ void model_group_leave_state(struct model *m, const struct model_job *j)
     }
 }
 
-void model_group_leave_tube(struct model *m, struct model_job *j)
+/* Gives the next job its time again, if `j` is the first and is about to leave the order. */
+static void unblock_next(struct model *m, struct model_job *j)
 {
-    struct model_tube *t = j->tube;
-    model_group_leave_state(m, j);
+    const struct model_tube *t = j->tube;
     struct model_job *next = group_of(m, j).first == j ? first_other(m, j) : NULL;
     if (m->level < JSM_LEVEL_ORDER) {
         restart_expiry(m, next);
@@ -435,6 +436,19 @@ void model_group_leave_tube(struct model *m, struct model_job *j)
                m->now - next->group_resumed <= m->now - next->created) {
         next->due_age = cb_max(next->due_age, cb_max(next->group_resumed - next->created, 1));
     }
+}
+
+void model_group_leave_order(struct model *m, struct model_job *j)
+{
+    unblock_next(m, j);
+    j->place = 0;
+}
+
+void model_group_leave_tube(struct model *m, struct model_job *j)
+{
+    struct model_tube *t = j->tube;
+    model_group_leave_state(m, j);
+    unblock_next(m, j);
     if (j->group.len > 0 && --t->groups.n_jobs == 0) {
         t->groups = (struct model_groups){0};
     }

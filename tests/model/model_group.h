@@ -44,6 +44,7 @@ void model_group_load(struct model *m, struct model_job *j, const struct cb_extr
 void model_group_join_order(struct model *m, struct model_job *j);
 void model_group_take_turn(struct model *m, const struct model_job *j);
 void model_group_leave_state(struct model *m, const struct model_job *j);
+void model_group_leave_order(struct model *m, struct model_job *j);
 void model_group_leave_tube(struct model *m, struct model_job *j);
 
 /* Pauses the tubes whose rules have changed, for one step per group. */

@@ -111,6 +111,8 @@ static uint64_t load_job(struct model *m, const struct model_source *s, const st
     j->attempts_before = x.attempts_before;
     j->failure = x.failure;
     j->open_runs = x.open_runs;
+    j->edits = x.edits;
+    j->has_run = x.has_run != 0;
     j->origin = x.origin.len > 0 ? model_copy(x.origin) : (struct model_bytes){0};
     j->due_age = x.due_age_ns != 0 ? x.due_age_ns : q->delay * CB_NS_PER_S;
     model_set_key(m, j);

@@ -334,9 +334,10 @@ struct cb_reply model_redrive(struct model *m, const struct cb_command *q)
         return (struct cb_reply){.code = CB_REPLY_FULL};
     }
     move(m, j, to);
+    model_reset_counts(m, j);
     cb_free(j->origin.ptr);
     j->origin = (struct model_bytes){0};
-    j->attempts = j->attempts_before = j->failure = j->reserves = j->releases = 0;
+    j->attempts = j->attempts_before = j->failure = 0;
     j->kicks++;
     model_make_ready(m, j);
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = q->id};

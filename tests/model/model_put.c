@@ -186,7 +186,8 @@ static void absorb(struct model *m, struct put *p, struct model_job *j)
 {
     if (m->level >= JSM_LEVEL_RECEIPTS) {
         model_settle(m, j);
-        j->attempts = j->attempts_before = j->reserves = j->releases = 0;
+        model_reset_counts(m, j);
+        j->attempts = j->attempts_before = 0;
     }
     j->matches += m->level >= JSM_LEVEL_ALLOWANCE;
     count_unique(m, p, CB_ACTION_DUPLICATE);

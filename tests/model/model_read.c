@@ -166,6 +166,8 @@ void model_view_job(const struct model *m, const struct model_job *j, struct jsm
         .extras.place = j->place,
         .extras.matches = j->matches,
         .extras.has_error = j->has_error,
+        .extras.edits = j->edits,
+        .extras.has_run = j->has_run,
         .origin = model_span(j->origin),
         .body = model_span(j->body),
     };

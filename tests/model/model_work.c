@@ -1,6 +1,7 @@
 #include "model/model_work.h"
 
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "model/model_gate.h"
 #include "model/model_group.h"
@@ -133,9 +134,28 @@ void model_answer_reserved(struct model *m, const struct model_job *j, uint64_t 
                                      .body = {body.ptr, body.len}});
 }
 
+uint32_t model_runs(const struct model_job *j)
+{
+    return (uint32_t)cb_excess(j->reserves, j->edits);
+}
+
+bool model_is_untried(const struct model_job *j)
+{
+    return model_runs(j) == 0 && !j->has_run && j->failure == 0 && j->timeouts == 0 &&
+           j->origin.len == 0 && cb_condition_of_body(model_span(j->body)) != CB_CONDITION_FAILED;
+}
+
+void model_reset_counts(const struct model *m, struct model_job *j)
+{
+    j->has_run = m->level >= JSM_LEVEL_KICK_ORDER && !model_is_untried(j);
+    j->reserves = j->releases = j->edits = 0;
+}
+
 void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *j, uint64_t request)
 {
     model_settle(m, j);
+    bool may_be_edit = m->is_by_id && m->level >= JSM_LEVEL_KICK_ORDER && model_is_untried(j);
+    j->editable_from = may_be_edit ? j->state : 0;
     model_group_leave_state(m, j);
     model_group_join_order(m, j);
     j->state = CB_STATE_RESERVED;

@@ -37,6 +37,12 @@ void model_unwatch(struct model *m, struct model_conn *c, uint32_t i);
 
 /* Replies with a job that its holder has reserved. */
 void model_answer_reserved(struct model *m, const struct model_job *j, uint64_t request);
+/* Returns its reservations that were no edits. */
+uint32_t model_runs(const struct model_job *j);
+/* Returns true if the job has never run, and was never a dead letter. */
+bool model_is_untried(const struct model_job *j);
+/* For a redrive, and for a put that matches the job. */
+void model_reset_counts(const struct model *m, struct model_job *j);
 void model_reserve_job(struct model *m,
                        struct model_conn *c,
                        struct model_job *j,

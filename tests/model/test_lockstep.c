@@ -67,6 +67,7 @@ struct run {
 static struct {
     uint64_t outcomes[JSM_OUTCOME_END], replies[CB_REPLY_END];
     uint64_t starved, suspended, dropped, capped;
+    uint64_t edits_after_gap, edited_keys;
     uint64_t bodies_away, results_away;
     uint64_t superseded, standbys_run, standbys_dropped;
     uint64_t late_puts, awaited, retries_superseded, resumed;
@@ -114,6 +115,8 @@ static void note_reached(const struct model *m)
 {
     reached.dropped += m->dropped;
     reached.capped += m->n_capped;
+    reached.edits_after_gap += m->n_edits_after_gap;
+    reached.edited_keys |= m->edited_keys;
     reached.gates_forgotten += m->n_gates_forgotten;
     reached.superseded += m->n_actions[CB_ACTION_SUPERSEDED] > 0;
     reached.late_puts += m->n_late_puts;
@@ -418,6 +421,8 @@ static void test_lockstep(void **state)
     assert_true(reached.bodies_away > 0 && reached.results_away > 0);
     assert_true(reached.starved > 10 && reached.suspended > 0 && reached.dropped > 0);
     assert_true(reached.capped > 0);
+    assert_true(reached.edits_after_gap > 0);
+    assert_int_equal(reached.edited_keys, (UINT64_C(1) << CB_POLICY_KEY_END) - 1);
     assert_true(reached.gates[CB_GATE_PAUSE] > 0 && reached.gates[CB_GATE_BACKOFF] > 0 &&
                 reached.gates[CB_GATE_RATE] > 0 && reached.gates_forgotten > 0);
 }

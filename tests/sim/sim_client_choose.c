@@ -131,12 +131,26 @@ static void choose_finish(struct sim_client *c, uint64_t now_ns)
     }
 }
 
+/* Only a job that has never run can be edited, and a new one is the most likely. If the release is
+ * not pipelined, choose_finish sends one later, and faults can come between the commands. */
+static void choose_edit(struct sim_client *c, uint64_t now_ns)
+{
+    uint64_t id = below(c, 3) == 0 ? c->shared->newest_id : c->shared->newest_delayed_id;
+    sc_send_id(c, SC_RESERVE_JOB, id, now_ns);
+    if (sc_may_send(c) && cb_rng_chance(&c->rng, 1, 2)) {
+        uint32_t pri = pick_pri(c);
+        sc_send_release(c, id, pri, below(c, 3), now_ns);
+    }
+}
+
 static void choose_reserve(struct sim_client *c, uint64_t now_ns)
 {
     if (c->n_held + c->n_reserves >= HELD_ENOUGH) {
         choose_finish(c, now_ns);
     } else if (per_mille(c, c->profile.reserve_job)) {
         sc_send_id(c, SC_RESERVE_JOB, pick_id(c), now_ns);
+    } else if (per_mille(c, c->profile.reserve_job)) {
+        choose_edit(c, now_ns);
     } else if (per_mille(c, c->profile.with_timeout)) {
         uint32_t timeout_s = cb_rng_chance(&c->rng, 1, 2) ? 0 : pick_short(c, TIMEOUT_MAX_S);
         do {

@@ -234,6 +234,9 @@ put_done(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *
     r->id = a->number;
     sc_saw(c->shared, a->number);
     sc_learn_ttr(c->shared, a->number, r->ttr_s);
+    if (r->delay_s > 0) {
+        c->shared->newest_delayed_id = a->number;
+    }
     return NULL;
 }
 

@@ -97,7 +97,7 @@ struct sim_client_shared {
     bool tube_named[SC_TUBES_MAX];       /* somebody may have created it */
     uint64_t seen[SC_SEEN_MAX];          /* a ring */
     uint32_t seen_len, seen_next;
-    uint64_t newest_id;
+    uint64_t newest_id, newest_delayed_id;
     struct sc_known known[SC_KNOWN_MAX]; /* by id */
 };
 

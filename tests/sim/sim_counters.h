@@ -54,6 +54,9 @@
     X(cap_refusals, "puts that those caps refused")                                                \
     X(tubes_paused, "pauses by an operator")                                                       \
     X(policy_throttles, "reservations that reached a limit")                                       \
+    X(edits, "releases that only changed a job's time or priority")                                \
+    X(edits_after_gap, "edits whose proxy attached again between the two commands")                \
+    X(edits_with_policy, "runs with an edit in a tube that has a policy")                          \
     X(gate_pauses, "groups that an operator paused")                                               \
     X(gate_backoffs, "releases that made a group back off")                                        \
     X(gate_rates, "reservations that reached a group's rate")                                      \

@@ -298,6 +298,9 @@ void sim_policies_end(struct sim *s)
     s->counters.policy_resends += n[CB_ACTION_RESEND];
     s->counters.policy_refusals += n[CB_ACTION_REFUSED];
     s->counters.cap_refusals += sim_oracle_model(s->oracle)->n_capped;
+    s->counters.edits += sim_oracle_model(s->oracle)->n_edits;
+    s->counters.edits_after_gap += sim_oracle_model(s->oracle)->n_edits_after_gap;
+    s->counters.edits_with_policy += sim_oracle_model(s->oracle)->edited_keys != 0;
     s->counters.policy_throttles += n[CB_ACTION_THROTTLED];
     n = sim_oracle_model(s->oracle)->n_closings;
     s->counters.gate_pauses += n[CB_GATE_PAUSE];

@@ -33,6 +33,12 @@ static inline uint64_t cb_extras_due_age_ns(const struct cb_extras *x, uint32_t 
     return x->due_age_ns != 0 ? x->due_age_ns : delay_s * CB_NS_PER_S;
 }
 
+/* Returns how many of a job's `reserves` were no edits. */
+static inline uint32_t cb_extras_runs(const struct cb_extras *x, uint32_t reserves)
+{
+    return reserves > x->edits ? reserves - x->edits : 0;
+}
+
 /* Returns NULL unless `failure` is an enum cb_failure. */
 const char *cb_failure_name(uint32_t failure);
 

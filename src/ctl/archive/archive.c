@@ -8,9 +8,19 @@
 #include <unistd.h>
 
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_extras.h"
 #include "common/base/cb_group.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_tube_name.h"
+
+void archive_job_uncount_edits(struct archive_job *job)
+{
+    struct cb_extras x;
+    if (cb_extras_decode(job->extras, &x)) {
+        job->counts[ARCHIVE_RESERVES] = cb_extras_runs(&x, job->counts[ARCHIVE_RESERVES]);
+        job->counts[ARCHIVE_RELEASES] = (uint32_t)cb_excess(job->counts[ARCHIVE_RELEASES], x.edits);
+    }
+}
 
 static void put_name(struct cb_buf *out, struct cb_span name)
 {

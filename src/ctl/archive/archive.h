@@ -37,6 +37,10 @@ struct archive_job {
     struct cb_span extras; /* valid bytes of cb_extras_put, without the unique key */
 };
 
+/* Takes the job's edits out of its counts, for a target that cannot store its extras. Their releases
+ * would otherwise make it a retrying job. */
+void archive_job_uncount_edits(struct archive_job *job);
+
 struct archive_head {
     uint64_t cluster, index; /* where the jobs come from; 0: from no cluster */
     uint64_t taken_ns;

@@ -25,8 +25,10 @@
 #define VERSION_SCHEDULES 4
 #define VERSION_LEVEL_7 5
 #define VERSION_GATES 6
+#define VERSION_EDITS 7
 #define LEVEL_OF_NEWER_POLICIES 6
 #define LEVEL_OF_GATES 8
+#define LEVEL_OF_EDITS 9
 /* A part ends with the job that takes it beyond this. */
 #define PART_SIZE (256 * CB_KIB)
 /* Bounds what a damaged length can make a reader allocate. */
@@ -52,12 +54,19 @@ struct file {
 
 static uint8_t version_of_contents(const struct file *f)
 {
-    return !f->has_notes                         ? VERSION_PLAIN
-           : f->level >= LEVEL_OF_GATES          ? VERSION_GATES
-           : f->level > LEVEL_OF_NEWER_POLICIES  ? VERSION_LEVEL_7
-           : f->has_schedules                    ? VERSION_SCHEDULES
-           : f->level == LEVEL_OF_NEWER_POLICIES ? VERSION_NEWER_POLICIES
-                                                 : VERSION_NOTES;
+    if (!f->has_notes) {
+        return VERSION_PLAIN;
+    }
+    if (f->level >= LEVEL_OF_GATES) {
+        return f->level >= LEVEL_OF_EDITS ? VERSION_EDITS : VERSION_GATES;
+    }
+    if (f->level > LEVEL_OF_NEWER_POLICIES) {
+        return VERSION_LEVEL_7;
+    }
+    if (f->has_schedules) {
+        return VERSION_SCHEDULES;
+    }
+    return f->level == LEVEL_OF_NEWER_POLICIES ? VERSION_NEWER_POLICIES : VERSION_NOTES;
 }
 
 /* Records which format the policies need. Returns false if they are invalid. */
@@ -93,7 +102,7 @@ static void inspect_caps(struct file *f, struct cb_span list)
 static void inspect_pause(struct file *f, const struct archive_pause *pause)
 {
     if (pause->group.len > 0) {
-        f->level = LEVEL_OF_GATES;
+        f->level = cb_max(f->level, LEVEL_OF_GATES);
         f->has_notes = true;
     }
 }
@@ -194,6 +203,10 @@ static bool write_job(struct archive_sink *s, const struct archive_job *job)
 {
     struct file *f = CB_CONTAINER(s, struct file, sink);
     struct cb_buf *b = &f->plain;
+    struct archive_job counted = *job;
+    if (f->omits_notes) {
+        archive_job_uncount_edits(&counted);
+    }
     (void)inspect_extras(f, job->extras);
     write_note(f, NOTE_EXTRAS, job->extras);
     cb_put_u64(b, job->id);
@@ -204,7 +217,7 @@ static bool write_job(struct archive_sink *s, const struct archive_job *job)
     cb_put_u32(b, job->delay_s);
     cb_put_u32(b, job->ttr_s);
     for (size_t i = 0; i < ARCHIVE_COUNTS; i++) {
-        cb_put_u32(b, job->counts[i]);
+        cb_put_u32(b, counted.counts[i]);
     }
     cb_put_u8(b, (uint8_t)job->state);
     cb_put_u8(b, (uint8_t)job->tube.len);
@@ -293,12 +306,12 @@ static bool read_magic(struct file *f)
     f->stated_version = cb_load_le(start + MAGIC_LEN, 4);
     cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
-    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_GATES) ||
+    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_EDITS) ||
            CB_FAIL(f->error,
                    "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12: it has "
                    "backup format %" PRIu64 ", and release " CB_VERSION " reads formats 1 to %d; "
                    "use the release that made the backup",
-                   f->name, f->stated_version, VERSION_GATES);
+                   f->name, f->stated_version, VERSION_EDITS);
 }
 
 static bool read_part(struct file *f, struct cb_reader *out)
@@ -416,7 +429,8 @@ static bool read_end(struct file *f)
     if ((f->stated_version == VERSION_NEWER_POLICIES && f->level < LEVEL_OF_NEWER_POLICIES) ||
         (f->stated_version == VERSION_SCHEDULES && !f->has_schedules) ||
         (f->stated_version == VERSION_LEVEL_7 && f->level <= LEVEL_OF_NEWER_POLICIES) ||
-        (f->stated_version == VERSION_GATES && f->level < LEVEL_OF_GATES)) {
+        (f->stated_version == VERSION_GATES && f->level < LEVEL_OF_GATES) ||
+        (f->stated_version == VERSION_EDITS && f->level < LEVEL_OF_EDITS)) {
         return CB_FAIL(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
     }
     return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");

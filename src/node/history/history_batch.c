@@ -34,7 +34,8 @@ void history_batch_add_event(struct cb_buf *batch,
                                 .share = history_share(e->ns),
                                 .attempt = e->attempt,
                                 .pri = e->pri,
-                                .size = (uint32_t)e->body.len};
+                                .size = (uint32_t)e->body.len,
+                                .is_only_edited = e->is_only_edited};
     for (size_t i = 0; i < HISTORY_TEXT_END; i++) {
         item.lens[i] = (uint16_t)cb_min(texts[i].len, CB_HISTORY_TEXT_MAX);
     }

@@ -32,8 +32,8 @@ static void cut_old_errors(struct wire_record *f)
 static bool is_by_last_worker(const struct wire_record *f, const struct history_item *e)
 {
     const struct wire_step *last = wire_record_find(f, CB_STEP_RESERVED);
-    return last != NULL && last->attempt == e->attempt && last->worker.len > 0 &&
-           cb_span_eq(last->worker, history_item_text(e, HISTORY_WORKER)) &&
+    return !e->is_only_edited && last != NULL && last->attempt == e->attempt &&
+           last->worker.len > 0 && cb_span_eq(last->worker, history_item_text(e, HISTORY_WORKER)) &&
            cb_span_eq(last->host, history_item_text(e, HISTORY_HOST));
 }
 

@@ -26,6 +26,7 @@ struct jsm_event {
     struct cb_span body; /* NULL and its length if it is evicted */
     uint64_t created_ns;
     uint32_t pri;
+    bool is_only_edited; /* all its reservations were edits, so it has had no worker */
 };
 
 typedef void (*jsm_event_fn)(void *data, const struct jsm_event *event);

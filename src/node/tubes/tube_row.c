@@ -41,9 +41,9 @@ static struct jsm_job_view oldest_job(const struct jsm *m, struct cb_span tube, 
     return job;
 }
 
-static bool is_looping(uint32_t reserves, enum cb_condition condition, uint32_t cause)
+static bool is_looping(uint32_t runs, enum cb_condition condition, uint32_t cause)
 {
-    return reserves >= JSM_LOOP_RESERVES && condition != CB_CONDITION_FAILED &&
+    return runs >= JSM_LOOP_RESERVES && condition != CB_CONDITION_FAILED &&
            (cause == CB_FAILURE_TTR || cause == CB_FAILURE_DISCONNECT ||
             cause == CB_FAILURE_RELEASE);
 }
@@ -80,7 +80,8 @@ find_suspect(struct wire_tube_suspect *s, const struct source *r, bool has_block
         has_blocked_group ? worst_blocked_group(r->machine, t->place) : (struct jsm_group_view){0};
     struct jsm_job_view job;
     if (repeated_job != 0 && jsm_read_job(r->machine, repeated_job, &job) &&
-        cb_span_eq(job.tube, t->name) && is_looping(job.reserves, job.condition, job.cause)) {
+        cb_span_eq(job.tube, t->name) &&
+        is_looping(cb_extras_runs(&job.extras, job.reserves), job.condition, job.cause)) {
         s->role = WIRE_SUSPECT_LOOPS;
     } else if (g.blocker != 0 && jsm_read_job(r->machine, g.blocker, &job)) {
         s->role = WIRE_SUSPECT_BLOCKS;
@@ -94,7 +95,7 @@ find_suspect(struct wire_tube_suspect *s, const struct source *r, bool has_block
     }
     s->id = job.id;
     s->state = job.state;
-    s->reserves = job.reserves;
+    s->reserves = cb_extras_runs(&job.extras, job.reserves);
     s->cause = job.cause;
     s->holder = job.holder;
 }

@@ -8,6 +8,7 @@
 # runs: docs/applications/groups.md
 # runs: docs/applications/schedules.md
 # runs: docs/applications/jobs.md
+# runs: docs/applications/moving.md
 # runs: docs/applications/history.md
 # runs: docs/applications/testing.md
 # runs: docs/applications/laravel.md#install:2 #groups:1,2 #retries:1,2 #dispatch-many-jobs #schedules
@@ -196,6 +197,19 @@ def jobs_and_schedules(options):
                  replace={"schedules.txt": str(r.cluster.dir / "schedules.txt")})
 
 
+def moving(options):
+    with reader(options) as r:
+        r.run("coolbeans policy set reminders max-attempts=1")
+        check_excerpt("moving.md#move-a-job", 1, "move.py")
+        r.follow("moving.md#move-a-job", 2)
+        stats = r.client.stats_job(1)
+        equal([stats[key] for key in ("state", "pri", "releases")], ["ready", 10, 3], "the moved job")
+        equal(read_jobs(r.client, [2]), {}, "the cancelled job")
+        job = r.client.put(b"x", delay=60)
+        r.run(f"python3 move.py {job} in 7200; python3 move.py {job} priority 3")
+        check(7000 < r.client.stats_job(job)["time-left"] <= 7200, "the time of a postponed job")
+
+
 def laravel(options):
     with reader(options) as r:
         app = Application(r.cluster, r.client)
@@ -250,4 +264,4 @@ def symfony(options):
 if __name__ == "__main__":
     shell.isolate()
     testing.main([workers_and_testing, history, without_systemd, retries, duplicates_and_limits, groups,
-                  jobs_and_schedules, laravel, symfony, manual.check_all_run])
+                  jobs_and_schedules, moving, laravel, symfony, manual.check_all_run])

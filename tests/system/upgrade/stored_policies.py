@@ -1,4 +1,4 @@
-"""What stored.py --make adds for feature levels 6 to 8, and how it must behave later."""
+"""What stored.py --make adds for feature levels 6 to 9, and how it must behave later."""
 
 import select
 import time
@@ -57,6 +57,7 @@ def fill_first(c):
     with c.client() as worker:
         for job in REMEMBERED, IN_DOUBT, RECEIVED:
             worker.delete(job)
+        worker.release(worker.reserve_job(WAITING)[0], pri=999)
         worker.reserve_job(ABANDONED)
     with c.client() as client:
         until("the worker's end", PATIENCE_S, lambda: client.stats_job(ABANDONED)["state"] == "ready")
@@ -87,6 +88,16 @@ def use_level_7(c):
         client.release(WAITING)
         client.use("latest")
         equal(client.peek_state("ready")[0], newer, "the job that is left after the retry of a stored one")
+
+
+def check_edit(c):
+    """The job's stored release was an edit, so another one is no attempt either."""
+    c.tool("policy", "set", "latest", "max-attempts=1", c.via_nodes)
+    with c.client() as client:
+        client.release(client.reserve_job(WAITING)[0], pri=998)
+        stats = client.stats_job(WAITING)
+    equal((stats["state"], stats["releases"]), ("ready", 2), "the edited job")
+    c.tool("policy", "unset", "latest", "max-attempts", c.via_nodes)
 
 
 def check_gates(c, *causes):

@@ -63,18 +63,22 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
     return ok;
 }
 
-/* Returns the number of bytes that it appends. */
-static size_t append_extras(struct fill *f, struct cb_span bytes)
+/* Appends the job's extras as far as the cluster can store them, and sets their length. */
+static void append_extras(struct fill *f, struct archive_job *job)
 {
     size_t before = cb_buf_len(&f->bytes);
     struct cb_extras x;
-    CB_ASSERT(cb_extras_decode(bytes, &x));
+    CB_ASSERT(cb_extras_decode(job->extras, &x));
     if (f->config.drops_groups) {
         x.group = CB_SPAN_NULL;
         x.place = 0;
     }
+    if (f->config.drops_edits) {
+        archive_job_uncount_edits(job);
+        x.edits = x.has_run = 0;
+    }
     cb_extras_put(&f->bytes, &x, UINT32_MAX);
-    return cb_buf_len(&f->bytes) - before;
+    job->extras.len = cb_buf_len(&f->bytes) - before;
 }
 
 static bool on_job(struct archive_sink *s, const struct archive_job *job)
@@ -86,7 +90,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     f->jobs[f->n++] = *job;
     cb_buf_append(&f->bytes, job->tube.ptr, job->tube.len);
     cb_buf_append(&f->bytes, job->body.ptr, job->body.len);
-    f->jobs[f->n - 1].extras.len = append_extras(f, job->extras);
+    append_extras(f, &f->jobs[f->n - 1]);
     return (f->n < BATCH_JOBS && cb_buf_len(&f->bytes) < BATCH_BYTES) || flush(f);
 }
 

@@ -13,9 +13,9 @@
 struct fill_config {
     struct ctl_leader *leader;
     uint64_t source;
-    uint64_t first;                 /* the position of the first pause or job */
-    uint64_t loaded;                /* positions up to this one are not sent */
-    bool drops_groups, drops_gates; /* the cluster is too old to store them */
+    uint64_t first;                              /* the position of the first pause or job */
+    uint64_t loaded;                             /* positions up to this one are not sent */
+    bool drops_groups, drops_gates, drops_edits; /* the cluster is too old to store them */
 };
 
 struct archive_sink *fill_sink(const struct fill_config *config);

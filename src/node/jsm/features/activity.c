@@ -1,5 +1,7 @@
 #include "node/jsm/features/activity.h"
 
+#include "node/jsm/features/edit.h"
+
 /* A rate over a shorter time would mostly be chance. */
 #define WINDOW_MIN_NS (10 * CB_NS_PER_S)
 /* After an outage, workers get this long to connect again. */
@@ -276,12 +278,11 @@ bool jsm_activity_has_error(const struct jsm_job *j)
     return j->holder->erring_run == j->seq + 1;
 }
 
-void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns)
+static void count_start(const struct jsm_job *j, uint64_t due_age_ns, uint64_t ago_ns)
 {
     note_served(j->holder, j->tube);
-    j->touched_ms = 0;
-    if (j->reserves == 1) {
-        add_duration(j->tube, JSM_WAITED, cb_excess(jsm_job_age_ns(j), due_age_ns));
+    if (jsm_runs_of(j) == 1) {
+        add_duration(j->tube, JSM_WAITED, cb_excess(jsm_job_age_ns(j), due_age_ns + ago_ns));
     }
     struct jsm_activity *a = j->tube->activity;
     j->tube->last_run_ns = j->tube->machine->now_ns;
@@ -290,6 +291,14 @@ void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns)
         a->worker_conn = j->holder->number;
     }
     jsm_progress_excuse_worker(j, true);
+}
+
+void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns)
+{
+    j->touched_ms = 0;
+    if (!jsm_edit_is_possible(j)) {
+        count_start(j, due_age_ns, 0);
+    }
 }
 
 /* The deadline tells when it was reserved or last touched, so a job needs no further stamp. */
@@ -304,9 +313,12 @@ void jsm_activity_touch(struct jsm_job *j)
     j->touched_ms = (uint32_t)(jsm_activity_running_ns(j) / CB_NS_PER_MS);
 }
 
-void jsm_activity_run_ends(const struct jsm_job *j)
+void jsm_activity_run_ends(const struct jsm_job *j, uint64_t due_age_ns)
 {
     uint64_t run_ns = jsm_activity_running_ns(j);
+    if (jsm_edit_is_possible(j)) {
+        count_start(j, due_age_ns, run_ns);
+    }
     add_duration(j->tube, JSM_RAN, run_ns);
     j->holder->n_runs++;
     jsm_progress_excuse_worker(j, false);
@@ -354,8 +366,8 @@ void jsm_activity_job_returns(const struct jsm_job *j, uint32_t cause)
         jsm_progress_learn_run(&a->progress, jsm_activity_running_ns(j));
     }
     /* Releases with a delay are how workers wait for something, so they make no loop. */
-    uint64_t waits = j->delay > 0 ? j->releases : 0;
-    if (has_failed && j->reserves >= JSM_LOOP_RESERVES - 1 + waits) {
+    uint64_t waits = j->delay > 0 ? cb_excess(j->releases, jsm_extras_of(j)->edits) : 0;
+    if (has_failed && jsm_runs_of(j) >= JSM_LOOP_RESERVES - 1 + waits) {
         a->repeated_job = j->id;
     } else if (a->repeated_job == j->id) {
         a->repeated_job = 0;
@@ -365,7 +377,7 @@ void jsm_activity_job_returns(const struct jsm_job *j, uint32_t cause)
 void jsm_activity_job_finishes(const struct jsm_job *j)
 {
     const struct jsm_tube *t = j->tube;
-    if (t->activity != NULL && j->reserves > 0) {
+    if (t->activity != NULL && jsm_runs_of(j) > 0) {
         struct jsm_progress *p = &t->activity->progress;
         jsm_progress_job_finishes(p, t->machine->now_ns,
                                   p->last_run_job == j->id && t->last_run_ns == t->machine->now_ns);

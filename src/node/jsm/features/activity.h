@@ -5,8 +5,8 @@
 #ifndef CB_NODE_JSM_FEATURES_ACTIVITY_H
 #define CB_NODE_JSM_FEATURES_ACTIVITY_H
 
+#include "node/jsm/features/extras.h"
 #include "node/jsm/jsm_activity.h"
-#include "node/jsm/queue/queue.h"
 
 /* Has the buckets of a struct histogram in half the memory. */
 struct jsm_durations {
@@ -103,7 +103,8 @@ void jsm_activity_entry_begins(struct jsm *m, bool is_resume, uint64_t gap_ns);
 void jsm_activities_load_done(struct jsm *m);
 void jsm_activity_tube_begins(struct jsm_tube *t);
 void jsm_activity_tube_ends(struct jsm_tube *t);
-/* `due_age_ns` is the job's age when it was first due. */
+/* `due_age_ns` is the job's age when it was first due. The start of a reservation that may be an
+ * edit is counted by jsm_activity_run_ends, which is not called for an edit. */
 void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns);
 /* Returns true if the connection has reserved a job of the tube in the last ten minutes, and since
  * then of fewer than four others. */
@@ -113,7 +114,7 @@ void jsm_activity_note_error(struct jsm_conn *c, uint64_t id);
 /* These four need a reserved job. */
 bool jsm_activity_has_error(const struct jsm_job *j);
 void jsm_activity_touch(struct jsm_job *j);
-void jsm_activity_run_ends(const struct jsm_job *j);
+void jsm_activity_run_ends(const struct jsm_job *j, uint64_t due_age_ns);
 uint64_t jsm_activity_running_ns(const struct jsm_job *j);
 /* `cause` is an enum cb_cause, or 0 if the run has only postponed its job. */
 void jsm_activity_job_returns(const struct jsm_job *j, uint32_t cause);

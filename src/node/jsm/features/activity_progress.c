@@ -128,7 +128,7 @@ void jsm_progress_run_fails(const struct jsm_job *j, uint32_t cause, uint32_t mi
     if (cb_max(minute_failures, current_count(&p->failures, now_s)) < JSM_MANY_JOBS) {
         p->failing_s = now_s;
     }
-    if (j->reserves == 1) {
+    if (jsm_runs_of(j) == 1) {
         extend(&p->failures, now_s);
     }
     p->last_cause = cause;

@@ -28,7 +28,7 @@ static const uint8_t ending_steps[JSM_TRANSITION_END] = {
     [JSM_BY_TIMEOUT] = CB_STEP_TIMED_OUT,          [JSM_BY_DISCONNECT] = CB_STEP_DISCONNECTED,
     [JSM_BY_PROXY_LOST] = CB_STEP_CONNECTION_LOST, [JSM_BY_DELETE] = CB_STEP_DELETED_BY_OTHER,
     [JSM_BY_CLEAR] = CB_STEP_DELETED_BY_OTHER,     [JSM_BY_EXPIRE] = CB_STEP_EXPIRED,
-    [JSM_BY_SUPERSEDE] = CB_STEP_SUPERSEDED,
+    [JSM_BY_SUPERSEDE] = CB_STEP_SUPERSEDED,       [JSM_BY_EDIT] = CB_STEP_RELEASED,
 };
 
 void jsm_events_init(struct jsm *m)
@@ -64,6 +64,11 @@ static struct cb_span kept_in(const struct jsm_job *j)
     return is_kept ? origin : CB_SPAN_NULL;
 }
 
+static bool is_only_edited(const struct jsm_job *j)
+{
+    return j->reserves > 0 && jsm_runs_of(j) == 0;
+}
+
 static struct jsm_event event_of(const struct jsm_job *j, enum cb_step step, struct cb_span kept)
 {
     const struct jsm_namespace *ns = kept.len == 0 || kept.ptr == jsm_tube_name(j->tube).ptr
@@ -78,7 +83,8 @@ static struct jsm_event event_of(const struct jsm_job *j, enum cb_step step, str
                               .group = jsm_group_name_of(j),
                               .body = jsm_body_span(j->body),
                               .created_ns = j->created_ns,
-                              .pri = j->pri};
+                              .pri = j->pri,
+                              .is_only_edited = is_only_edited(j)};
 }
 
 static void send(const struct jsm *m, struct jsm_event *event, const struct jsm_conn *worker)
@@ -134,7 +140,7 @@ void jsm_event_run_ending(const struct jsm_job *j, enum jsm_transition why)
 void jsm_event_conn_deleting(const struct jsm_conn *c, const struct jsm_job *j)
 {
     struct jsm_listener *l = c->session->machine->listener;
-    l->is_deleter_worker = held_last(c, j);
+    l->is_deleter_worker = held_last(c, j) && !is_only_edited(j);
     l->deleter = c;
 }
 

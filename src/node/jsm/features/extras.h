@@ -35,6 +35,12 @@ static inline const struct jsm_extras *jsm_extras_of(const struct jsm_job *j)
     return j->extras != NULL ? j->extras : &jsm_no_extras;
 }
 
+/* Returns how many of the job's `reserves` were no edits. The present one counts. */
+static inline uint32_t jsm_runs_of(const struct jsm_job *j)
+{
+    return (uint32_t)cb_excess(j->reserves, jsm_extras_of(j)->edits);
+}
+
 static inline struct cb_span jsm_extras_key(const struct jsm_extras *x)
 {
     return x->key_len > 0 ? cb_span(x->key, x->key_len) : CB_SPAN_NULL;

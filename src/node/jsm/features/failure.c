@@ -105,10 +105,13 @@ static uint32_t cause_of(const struct jsm_job *j, unsigned state)
     if (x->cause != 0 || x->failure != 0) {
         return x->cause != 0 ? x->cause : x->failure;
     }
-    return state == CB_STATE_BURIED ? CB_CAUSE_BURY
-           : j->releases > 0        ? CB_FAILURE_RELEASE
-           : j->body_condition != 0 ? CB_CAUSE_EXCEPTION
-                                    : 0;
+    if (state == CB_STATE_BURIED) {
+        return CB_CAUSE_BURY;
+    }
+    if (j->releases > x->edits) {
+        return CB_FAILURE_RELEASE;
+    }
+    return j->body_condition != 0 ? CB_CAUSE_EXCEPTION : 0;
 }
 
 static enum cb_condition condition_of(const struct jsm_job *j, unsigned state)
@@ -120,7 +123,7 @@ static enum cb_condition condition_of(const struct jsm_job *j, unsigned state)
     if (state == CB_STATE_DELAYED) {
         uint32_t cause = cause_of(j, state);
         /* A put that matches the job keeps the stored cause, but its work has not been tried. */
-        bool is_fresh = j->reserves == 0 && j->body_condition == CB_CONDITION_NONE;
+        bool is_fresh = jsm_runs_of(j) == 0 && j->body_condition == CB_CONDITION_NONE;
         return cause != 0 && cause != CB_CAUSE_POSTPONED && !is_fresh ? CB_CONDITION_RETRYING
                                                                       : CB_CONDITION_NONE;
     }

@@ -91,7 +91,8 @@ void jsm_group_of_restored(const struct jsm_tube *t,
 {
     if (x->group.len == 0) {
         x->group = name_of_body(t, job->body, name);
-        x->place = x->group.len > 0 && (job->state != CB_STATE_DELAYED || job->reserves > 0);
+        x->place = x->group.len > 0 &&
+                   (job->state != CB_STATE_DELAYED || cb_extras_runs(x, job->reserves) > 0);
     }
     x->place = cb_min(x->place, INT64_MAX); /* next_seq must not overflow */
     t->machine->next_seq = cb_max(t->machine->next_seq, x->place + 1);
@@ -255,7 +256,7 @@ static void add_member(struct jsm_member *member, struct cb_span name)
     }
 }
 
-static void remove_member(struct jsm_member *member)
+static void leave_order(struct jsm_member *member)
 {
     struct jsm_group *g = member->group;
     bool was_first = jsm_group_first(g) == member->job;
@@ -266,6 +267,12 @@ static void remove_member(struct jsm_member *member)
     if (was_first) {
         release_first(g);
     }
+}
+
+static void remove_member(struct jsm_member *member)
+{
+    struct jsm_group *g = member->group;
+    leave_order(member);
     member->group = NULL;
     g->tube->groups->n_jobs--;
     g->tube->machine->all_groups->n_jobs--;
@@ -297,6 +304,15 @@ void jsm_group_follow_move(struct jsm_job *j)
         struct cb_span name = cb_group_name(jsm_group_name_of(j), bytes);
         remove_member(member);
         add_member(member, name);
+    }
+}
+
+void jsm_group_leave_order(struct jsm_job *j)
+{
+    struct jsm_member *member = jsm_member_of(j);
+    if (member != NULL) {
+        leave_order(member);
+        member->place = 0;
     }
 }
 
@@ -348,7 +364,7 @@ void jsm_group_undelivered(const struct jsm_job *j)
 {
     const struct jsm_member *member = jsm_member_of(j);
     if (member != NULL && jsm_group_first(member->group) == j) {
-        jsm_group_may_resume(member->group, j->reserves > 0);
+        jsm_group_may_resume(member->group, jsm_runs_of(j) > 0);
         jsm_group_rank(member->group);
     }
 }

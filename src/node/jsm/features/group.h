@@ -37,7 +37,7 @@ struct jsm_rank {
 struct jsm_member {
     struct jsm_job *job;
     struct jsm_group *group;
-    uint64_t place; /* 0: it was put with a delay, and is not due yet */
+    uint64_t place; /* 0: it was put or edited with a delay, and is not due yet */
     struct cb_heap_node by_first, by_last;
     struct cb_list spared;       /* in its group's list, or in one of jsm_all_groups */
     uint64_t indexed_resumed_ns; /* jsm_group_resumed_ns when it entered the index of `expire` */
@@ -112,9 +112,10 @@ uint64_t jsm_group_place_of(const struct jsm_job *j);
 uint64_t jsm_group_slot(struct cb_span name);
 /* Returns NULL if the tube has no job of that group. */
 struct jsm_group *jsm_group_find(const struct jsm_tube *t, struct cb_span name);
-/* In these four the job has no state. They do nothing for a job without a group. */
+/* In these five the job has no state. They do nothing for a job without a group. */
 void jsm_group_join(struct jsm_job *j, struct cb_span name, uint64_t place);
 void jsm_group_follow_move(struct jsm_job *j);
+void jsm_group_leave_order(struct jsm_job *j);
 void jsm_group_remove(struct jsm_job *j);
 void jsm_group_free_member(struct jsm_job *j);
 /* To be called before a job of a tube with groups leaves a state, and after it has entered one. */

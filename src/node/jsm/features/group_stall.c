@@ -51,7 +51,7 @@ static bool has_detached_holder(const struct jsm_job *j)
 static bool stalls(const struct jsm_job *first)
 {
     return first->stored_state == CB_STATE_BURIED || first->stored_state == CB_STATE_DELAYED ||
-           first->reserves > (first->stored_state == CB_STATE_RESERVED) ||
+           jsm_runs_of(first) > (first->stored_state == CB_STATE_RESERVED) ||
            (has_detached_holder(first) && jsm_bulk_requeue_of(first->holder) == NULL);
 }
 

@@ -4,6 +4,7 @@
  * fewest jobs, and then the one that has waited longest: since its last turn, or since that job's
  * put if that was later. Without turns, only the priority and the put count. */
 #include "node/jsm/features/activity.h"
+#include "node/jsm/features/edit.h"
 #include "node/jsm/features/group.h"
 #include "node/jsm/seam/seam.h"
 
@@ -96,7 +97,7 @@ static void rank_blocked(struct jsm_group *g)
 {
     const struct jsm_job *j =
         g->tube->groups->rules.is_ordered && g->first.len > 1 ? jsm_group_first(g) : NULL;
-    bool is_blocked = j != NULL && (j->stored_state != CB_STATE_READY || j->reserves > 0);
+    bool is_blocked = j != NULL && (j->stored_state != CB_STATE_READY || jsm_runs_of(j) > 0);
     if (is_blocked) {
         g->blocked_ns = (int64_t)(g->started_ns != 0 ? g->started_ns : j->created_ns);
     }
@@ -203,7 +204,11 @@ void jsm_group_take_turn(const struct jsm_job *j)
     struct jsm_group *g = member->group;
     g->id = g->id != 0 ? g->id : j->seq;
     g->served = now;
-    g->started_ns = j->reserves == 1 ? m->now_ns : g->started_ns;
+    /* An edit of a later job must not restart the time for which the group has been blocked. */
+    bool is_behind = g->first.len > 0 && jsm_group_first(g) != j;
+    if (jsm_runs_of(j) == 1 && !(is_behind && jsm_edit_is_possible(j))) {
+        g->started_ns = m->now_ns;
+    }
     jsm_mark(m, &g->stored);
 }
 

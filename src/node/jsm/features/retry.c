@@ -1,6 +1,7 @@
 #include "node/jsm/features/retry.h"
 
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/edit.h"
 #include "node/jsm/features/extras.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/policy.h"
@@ -111,6 +112,7 @@ void jsm_retry_clear_attempts(struct jsm_job *j)
 
 void jsm_retry_start_afresh(struct jsm_job *j)
 {
+    jsm_edit_start_afresh(j);
     if (jsm_extras_of(j)->attempts > 0 || j->reserves > 0 || j->releases > 0) {
         jsm_retry_clear_attempts(j);
         j->reserves = j->releases = 0;

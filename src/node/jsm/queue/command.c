@@ -121,6 +121,7 @@ static void release(struct jsm_conn *c, uint64_t request, const struct cb_comman
         jsm_reply(c, request, JSM_NOT_FOUND);
         return;
     }
+    bool is_edit = jsm_ask_is_edit(j, cmd->pri, cmd->delay);
     if (cmd->delay != j->delay) {
         jsm_on_delay_changing(j);
     }
@@ -128,7 +129,7 @@ static void release(struct jsm_conn *c, uint64_t request, const struct cb_comman
     j->delay = cmd->delay;
     j->releases++;
     jsm_reply(c, request, JSM_RELEASED);
-    jsm_requeue(j, JSM_BY_RELEASE);
+    jsm_requeue(j, is_edit ? JSM_BY_EDIT : JSM_BY_RELEASE);
 }
 
 static void bury(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)

@@ -203,7 +203,7 @@ void jsm_job_take_out(struct jsm_job *j, enum jsm_transition why)
     CB_ASSERT(may_leave(why, j->stored_state));
     jsm_mark(j->tube->machine, &j->stored);
     if (j->stored_state != NO_STATE) {
-        jsm_on_job_leaving(j);
+        jsm_on_job_leaving(j, why);
         remove_from_queue(j);
         clear_state(j);
     }

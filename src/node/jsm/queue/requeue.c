@@ -7,8 +7,12 @@
 void jsm_requeue(struct jsm_job *j, enum jsm_transition why)
 {
     CB_ASSERT(jsm_job_state(j) == CB_STATE_RESERVED);
-    uint64_t delay_ns = why == JSM_BY_RELEASE ? jsm_seconds(j->delay) : 0;
+    uint64_t delay_ns = why == JSM_BY_RELEASE || why == JSM_BY_EDIT ? jsm_seconds(j->delay) : 0;
     jsm_on_run_ending(j, why);
+    if (why == JSM_BY_EDIT) {
+        jsm_job_take_out(j, why);
+        jsm_on_job_edited(j, delay_ns);
+    }
     if (why == JSM_BY_BURY) {
         jsm_job_bury(j, why);
     } else if (!jsm_ask_to_reroute(j, why, delay_ns)) {

@@ -2,6 +2,7 @@
 
 #include "node/jsm/features/activity.h"
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/edit.h"
 #include "node/jsm/features/event.h"
 #include "node/jsm/features/expiry.h"
 #include "node/jsm/features/extras.h"
@@ -355,14 +356,17 @@ static void leave_indexes(struct jsm_job *j)
     jsm_failure_unindex(j);
 }
 
-void jsm_on_job_leaving(struct jsm_job *j)
+void jsm_on_job_leaving(struct jsm_job *j, enum jsm_transition why)
 {
     if (j->stored_state == CB_STATE_RESERVED) {
-        jsm_activity_run_ends(j);
+        if (why != JSM_BY_EDIT) {
+            jsm_activity_run_ends(j, jsm_expiry_due_age_ns(j));
+        }
         jsm_throttle_may_end(j->tube);
     } else if (j->stored_state == CB_STATE_READY) {
         jsm_activity_sample(j->tube, 0);
     }
+    jsm_edit_job_leaves(j, why);
     jsm_expiry_remove(j);
     if (j->tube->policy != NULL && j->tube->waiters.len > 0) {
         jsm_tube_recheck(j->tube); /* the job may have kept it closed */
@@ -488,7 +492,7 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
         jsm_gate_back_off(j);
     }
     /* After any other end the worker may still have the job, and may yet delete it. */
-    if (why == JSM_BY_RELEASE || why == JSM_BY_BURY) {
+    if (why == JSM_BY_RELEASE || why == JSM_BY_EDIT || why == JSM_BY_BURY) {
         jsm_unique_count_run(j, false);
     }
 }

@@ -89,7 +89,7 @@ void jsm_on_job_loaded(struct jsm_job *j, const struct cb_extras *x);
 /* ---- a job changes its state ---- */
 
 /* It is about to leave its state. */
-void jsm_on_job_leaving(struct jsm_job *j);
+void jsm_on_job_leaving(struct jsm_job *j, enum jsm_transition why);
 /* It has entered a state. For a deferred job that is the state in its record. */
 void jsm_on_job_entered(struct jsm_job *j, enum jsm_transition why);
 /* After jsm_on_job_leaving: it is being reserved, has moved from a tube, or is being deleted. */
@@ -99,8 +99,12 @@ void jsm_on_job_deleted(struct jsm_job *j, enum jsm_transition why);
 /* Its memory is being freed. It still has a state if the machine is being destroyed. */
 void jsm_on_job_destroyed(struct jsm_job *j);
 
+/* Returns true if this release of the reserved job only changes its time or priority. */
+bool jsm_ask_is_edit(const struct jsm_job *j, uint32_t pri, uint32_t delay_s);
 /* Its reservation is about to end by jsm_requeue. */
 void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why);
+/* An edit has then taken it out of its state. It will be due after that delay. */
+void jsm_on_job_edited(struct jsm_job *j, uint64_t delay_ns);
 /* Returns true if a feature has then moved the job, in place of the release with that delay. */
 bool jsm_ask_to_reroute(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns);
 

@@ -46,7 +46,7 @@ static const struct {
     [6] = {400, 0xa34490aa66931bda, 0x481efa7705f91237},
     [7] = {420, 0x6459fa6c057d50d8, 0x5a7d11874ed8b3bc},
     [8] = {100, 0x7ff1c37a9afb33f3, 0xc78adb561dd3a883},
-    [9] = {40, 0xccacfc023237b77d, 0x5df4d194430f0dfd},
+    [9] = {40, 0xc46030480985f84f, 0xb7038fbeb048c7a4},
 };
 
 #define FOLD(digest, ...)                                                                          \

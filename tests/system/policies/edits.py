@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""An edit is no attempt: across a failover and a restart, in the history, and after each kind of restore.
+Workers that use reserve-job still dead-letter a failing job.
+
+--make writes the stored backup, with the programs in --bin.
+"""
+
+import pathlib
+
+import read_backup
+from cbtest import releases, testing
+from cbtest.cluster import PATIENCE_S, Cluster
+from cbtest.testing import equal, until
+
+STORED = pathlib.Path(__file__).with_name("format-7.backup")
+LONGEST = 2**32 - 1
+EDITED, REDRIVEN = 1, 2
+
+
+def set_policy(c, *keys):
+    c.tool("policy", "set", "default", "dead-letter=failed", *keys, c.via_nodes)
+
+
+def stats(client, job, *keys):
+    found = client.stats_job(job)
+    return [found[key] for key in keys]
+
+
+def retrying(c):
+    return [job["id"] for job in c.tool.json("jobs", "--retrying", c.via_nodes)["jobs"]]
+
+
+def it_spans_a_failover_and_a_restart(options):
+    with Cluster(options, "edit") as c, c.client() as client:
+        set_policy(c, "max-attempts=1", "keep=1h")
+        job = client.put(b"x", delay=LONGEST)
+        for names in lambda: [c.leader()], lambda: c.names:
+            client.reserve_job(job)
+            c.kill(*(killed := names()))
+            c.start(*killed)
+            client.release(job, delay=LONGEST)
+            equal(stats(client, job, "tube", "state"), ["default", "delayed"], "the edited job")
+        equal(retrying(c), [], "the retrying jobs")
+        client.delete(job)
+        steps = until("its end in the history", PATIENCE_S, lambda: [
+            step["step"] for step in c.tool.json("show", job, c.via_nodes, code=None).get("timeline", [])
+            if step["step"].startswith("deleted")])
+        equal(steps, ["deleted-by-other"], "the end of a job that its editor has cancelled")
+
+
+def a_worker_by_id_uses_up_the_attempts(options):
+    with Cluster(options, "by-id", nodes=1) as c, c.client() as client:
+        set_policy(c, "max-attempts=3")
+        for delay in 0, LONGEST:
+            job = client.put(b"fails", pri=7)
+            for _ in range(3):
+                equal(stats(client, job, "tube"), ["default"], "the tube before the last attempt")
+                client.release(client.reserve_job(job)[0], pri=7, delay=delay)
+            equal(stats(client, job, "tube", "attempts"), ["failed", 3], "the failing job")
+
+
+def work_dead_letters_after_a_lost_connection(options):
+    with Cluster(options, "work", nodes=1) as c:
+        set_policy(c, "max-attempts=1")
+        runs, go = c.dir / "runs", c.dir / "go"
+        with c.client() as client:
+            job = client.put(b"fails", delay=LONGEST)
+            client.release(client.reserve_job(job)[0])
+        script = f"echo run >> {runs}; until [ -e {go} ]; do sleep 0.1; done; exit 1"
+        with c.tool.running("work", "default", "--proxy", c.listen, "--tries", 0, "--", "sh", "-c", script):
+            until("the run", PATIENCE_S, runs.exists)
+            c.kill("p1")
+            c.start("p1")
+            with c.client() as client:
+                until("the worker takes its job back", PATIENCE_S, lambda: stats(client, job, "reserves") == [3])
+                go.touch()
+                until("a dead letter", PATIENCE_S, lambda: stats(client, job, "tube") == ["failed"])
+        equal(runs.read_text(), "run\n", "the runs")
+
+
+def check_rights(c):
+    equal(retrying(c), [], "the retrying jobs after a restore")
+    with c.client() as client:
+        equal(stats(client, EDITED, "state", "reserves", "releases"), ["delayed", 1, 1], "the edited job")
+        for job in EDITED, REDRIVEN:
+            client.release(client.reserve_job(job)[0], pri=1)
+        equal([stats(client, job, "tube") for job in (EDITED, REDRIVEN)], [["default"], ["failed"]], "the tubes")
+
+
+def a_backup_holds_the_right(options):
+    with Cluster(options, "edits", nodes=1) as c, c.client() as client:
+        set_policy(c, "max-attempts=1")
+        client.release(client.reserve_job(client.put(b"edited", delay=3600))[0], delay=LONGEST)
+        client.release(client.reserve_job(client.put(b"redriven"))[0])
+        c.tool("redrive", "failed", c.via_nodes)
+        backup, plain = STORED if options.make else c.dir / "backup", c.dir / "plain"
+        c.tool("backup", backup, "--overwrite", c.via_nodes)
+        c.tool("backup", plain, "--no-policies", c.via_nodes)
+        equal([path.read_bytes()[8] for path in (backup, plain)], [7, 1], "the formats")
+        for path, count in (backup, 1), (plain, 0):
+            with path.open("rb") as file:
+                equal([job["releases"] for job in read_backup.records(file) if job.get("id") == EDITED], [count],
+                      f"the releases in {path.name}")
+        seeded = Cluster(options, "edits-seeded", nodes=1)
+        c.tool("restore", backup, "--data-dir", seeded.dir / "n1", "--as", seeded.members("n1"))
+    with seeded:
+        check_rights(seeded)
+
+
+def the_stored_backup_restores(options):
+    with Cluster(options, "edits-restored", nodes=1) as c:
+        set_policy(c, "max-attempts=1")
+        c.tool("restore", STORED, c.via_nodes)
+        check_rights(c)
+
+
+def an_older_cluster_gets_the_job_as_if_it_were_new(options):
+    with Cluster(options, "edits-old", nodes=1, start=False) as c:
+        c.bins["n1"] = releases.programs(options, releases.SEVENTH)
+        with c.start_all().client() as client:
+            c.tool("restore", STORED, c.via_nodes)
+            equal(stats(client, EDITED, "state", "reserves", "releases"), ["delayed", 0, 0], "the edited job")
+        equal(retrying(c), [], "the retrying jobs")
+
+
+if __name__ == "__main__":
+    p = testing.parser(__doc__)
+    p.add_argument("--make", action="store_true")
+    testing.main([it_spans_a_failover_and_a_restart, a_worker_by_id_uses_up_the_attempts,
+                  work_dead_letters_after_a_lost_connection, a_backup_holds_the_right, the_stored_backup_restores,
+                  an_older_cluster_gets_the_job_as_if_it_were_new], testing.parse(p))
