@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "common/base/cb_date.h"
 #include "common/base/cb_duration.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
@@ -92,14 +91,6 @@ static uint64_t bare_number(const char *text)
 static bool is_unix_time(uint64_t number)
 {
     return number >= UNIX_TIME_MIN && number < UNIX_TIME_END;
-}
-
-bool ctl_time_is_mistyped_date(const char *text)
-{
-    uint64_t ms;
-    /* Scripts compute whole days in seconds, such as 20736000 for 240. */
-    return text != NULL && strlen(text) == 8 && strncmp(text, "20", 2) == 0 &&
-           bare_number(text) % CB_DAY_S != 0 && !read_date(text, false, &ms);
 }
 
 static bool fail_to_read(const char *text, const char *duration, struct cb_buf *error)

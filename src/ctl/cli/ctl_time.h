@@ -20,7 +20,4 @@ struct ctl_age {
  * this century: as a duration it would select other jobs. NULL gives zeros. */
 CB_MUST_USE bool ctl_time_read_age(const char *text, struct ctl_age *out, struct cb_buf *error);
 
-/* Returns true for a bare number such as 20260230, which both functions read as seconds. */
-bool ctl_time_is_mistyped_date(const char *text);
-
 #endif

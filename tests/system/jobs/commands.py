@@ -77,9 +77,6 @@ def bad_input(tool, _client):
                   ["redrive", "--id=1", "--until=1h"],
                   ["redrive"], ["redrive", "mail", "--id=1"], ["redrive", "--id=x"]):
         tool(*words, code=2)
-    for option in "--older-than", "--newer-than", "--since", "--until":
-        tool.refuses("20260230s", "clear", "mail", "--yes", "--failed", option, 20260230, code=2)
-        check("20260230s" in tool("jobs", "mail", "--failed", option, 20260230).stderr, f"no warning for {option}")
     tool.refuses("there is no tube nosuch", "jobs", "nosuch")
     tool.refuses("-z", "put", "mail", feed=bytes(70000))
     tool.refuses("no job can hold", "put", "mail", feed=bytes(5 << 20))

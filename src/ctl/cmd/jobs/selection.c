@@ -69,25 +69,6 @@ parse_period(struct cli *cli, const struct selection_options *o, struct ctl_sele
                                 "add --failed or --retrying");
 }
 
-/* A list only warns, because released versions accept such a number there. */
-static bool check_dates(struct cli *cli, const struct selection_options *o)
-{
-    const char *const times[] = {o->older_than, o->newer_than, o->since, o->until};
-    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
-        if (!ctl_time_is_mistyped_date(times[i])) {
-            continue;
-        }
-        if (cli->command->effect != CLI_READS) {
-            return CB_FAIL(&cli->error,
-                           "%s is not a valid date; correct it, or write %ss for a duration",
-                           times[i], times[i]);
-        }
-        fprintf(stderr, "warning: %s is not a valid date, so it is read as the duration %ss\n",
-                times[i], times[i]);
-    }
-    return true;
-}
-
 bool selection_parse(struct cli *cli,
                      const struct selection_options *o,
                      const char *tube,
@@ -119,7 +100,7 @@ bool selection_parse(struct cli *cli,
     }
     return (tube == NULL || ctl_text_check_tube(tube, error)) &&
            (o->state == NULL || ctl_text_read_state(o->state, &out->state, error)) &&
-           check_dates(cli, o) && parse_age(cli, o, out) && parse_period(cli, o, out);
+           parse_age(cli, o, out) && parse_period(cli, o, out);
 }
 
 bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s)

@@ -125,20 +125,6 @@ static void a_number_that_is_a_time_is_no_age(void **state)
     cb_buf_fini(&error);
 }
 
-static void an_impossible_compact_date_is_mistyped(void **state)
-{
-    (void)state;
-    static const char *const mistyped[] = {"20260230", "20261301", "20260100", "20250229"};
-    static const char *const others[] = {NULL,       "20240229", "20260230s", "2026023s",
-                                         "20736000", "31536001", "2026023",   "202602300"};
-    for (size_t i = 0; i < sizeof(mistyped) / sizeof(mistyped[0]); i++) {
-        assert_true(ctl_time_is_mistyped_date(mistyped[i]));
-    }
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
-        assert_false(ctl_time_is_mistyped_date(others[i]));
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -148,7 +134,6 @@ int main(void)
         cmocka_unit_test(impossible_times_are_refused),
         cmocka_unit_test(an_age_is_a_duration_or_a_written_date),
         cmocka_unit_test(a_number_that_is_a_time_is_no_age),
-        cmocka_unit_test(an_impossible_compact_date_is_mistyped),
     };
     (void)setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
     tzset();
