@@ -1,33 +1,47 @@
-// A producer and a worker with jackd 2 (npm install jackd@2).
-// usage: node jobs.js put TEXT | work
+// A producer and a worker with jackd 2: see ../applications/workers.md.
+// usage: node jobs.js put RECIPIENT,... [DELAY] | work
 // Without a policy, a failing job is retried at once and forever: see ../applications/retries.md.
 const Jackd = require('jackd').default ?? require('jackd')
 
 // The work, which must be safe to repeat.
-async function sendEmail(text) {
-    if (text === 'fail') {
+async function sendEmail(recipient) {
+    if (recipient === 'fail') {
         throw new Error('the mail server refused it')
     }
-    console.log(`sending ${text}`)
+    console.log(`sending ${recipient}`)
 }
 
-async function main(command, text) {
+async function main(command, body, delay = 0) {
     const [host, port] = (process.env.QUEUE ?? '127.0.0.1:11300').split(':')
     const queue = new Jackd()
     await queue.connect({ host, port: Number(port) })
 
     if (command === 'put') {
         await queue.use('emails')
-        console.log(`put ${await queue.put(text, { priority: 1024, ttr: 60 })}`)
+        console.log(`put ${await queue.put(body, { priority: 100, delay, ttr: 60 })}`)
         return queue.disconnect()
     }
 
+    let isStopping = false
+    process.on('SIGTERM', () => { isStopping = true })
+
     await queue.watch('emails')
     await queue.ignore('default')
-    for (;;) {
-        const job = await queue.reserve()
+    while (!isStopping) {
+        let job
         try {
-            await sendEmail(String(job.payload))
+            job = await queue.reserveWithTimeout(2) // so that an idle worker notices SIGTERM
+        } catch (error) {
+            if (error.message === 'TIMED_OUT') {
+                continue
+            }
+            throw error
+        }
+        try {
+            for (const recipient of String(job.payload).split(',')) {
+                await sendEmail(recipient)
+                await queue.touch(job.id) // restarts the TTR
+            }
         } catch (error) {
             console.log(`job ${job.id} failed: ${error.message}`)
             await queue.use('coolbeans.errors')
@@ -39,6 +53,7 @@ async function main(command, text) {
         }
         await queue.delete(job.id)
     }
+    await queue.disconnect()
 }
 
 main(...process.argv.slice(2))

@@ -1,37 +1,46 @@
 <?php
-// A producer and a worker with pheanstalk 4 (Debian: php-pda-pheanstalk).
-// usage: php jobs.php put TEXT | work
+// A producer and a worker with pheanstalk 4: see ../applications/workers.md.
+// usage: php jobs.php put RECIPIENT,... [DELAY] | work
 // Without a policy, a failing job is retried at once and forever: see ../applications/retries.md.
 require_once 'Pheanstalk/autoload.php';
 
 use Pheanstalk\Pheanstalk;
 
 // The work, which must be safe to repeat.
-function send_email(string $text): void
+function send_email(string $recipient): void
 {
-    if ($text === 'fail') {
+    if ($recipient === 'fail') {
         throw new RuntimeException('the mail server refused it');
     }
-    echo "sending $text\n";
+    echo "sending $recipient\n";
 }
 
 [$host, $port] = explode(':', getenv('QUEUE') ?: '127.0.0.1:11300');
 $queue = Pheanstalk::create($host, (int) $port);
 
 if ($argv[1] === 'put') {
-    $job = $queue->useTube('emails')->put($argv[2], Pheanstalk::DEFAULT_PRIORITY, 0, 60);
+    $job = $queue->useTube('emails')->put($argv[2], priority: 100, delay: (int) ($argv[3] ?? 0), ttr: 60);
     echo "put {$job->getId()}\n";
     exit;
 }
 
+pcntl_async_signals(true);
+pcntl_signal(SIGTERM, fn () => exit);
+
 $queue->watchOnly('emails');
 while (true) {
-    $job = $queue->reserveWithTimeout(10);
+    // A signal would abort pheanstalk's read, so SIGTERM gets through only here, between two jobs.
+    pcntl_sigprocmask(SIG_UNBLOCK, [SIGTERM]);
+    pcntl_sigprocmask(SIG_BLOCK, [SIGTERM]);
+    $job = $queue->reserveWithTimeout(2); // so that an idle worker notices SIGTERM
     if ($job === null) {
         continue;
     }
     try {
-        send_email($job->getData());
+        foreach (explode(',', $job->getData()) as $recipient) {
+            send_email($recipient);
+            $queue->touch($job); // restarts the TTR
+        }
     } catch (Exception $e) {
         echo "job {$job->getId()} failed: {$e->getMessage()}\n";
         $queue->useTube('coolbeans.errors');

@@ -3,8 +3,8 @@
 # retried later, runs do not pile up, and a killed worker returns.
 #
 # usage: cron.sh WORK_DIR BIN_DIR
-# runs: docs/applications/workers.md#replace-a-crontab-line:1,2,3
-PAGE=applications/workers.md
+# runs: docs/applications/work.md#replace-a-crontab-line:1,2,3
+PAGE=applications/work.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

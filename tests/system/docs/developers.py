@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """The commands of the guides for applications, and of the reference behind them, work as written."""
-# runs: docs/applications/workers.md#put-a-job-and-run-it:1,2 #python #go #run-a-command-for-each-job
+# runs: docs/applications/workers.md
+# runs: docs/applications/work.md#run-a-command-for-each-job
 # runs: docs/applications/retries.md
 # runs: docs/applications/failover.md
 # runs: docs/applications/duplicates.md
 # runs: docs/applications/limits.md
-# runs: docs/applications/groups.md
+# runs: docs/applications/groups.md#let-tenants-take-turns:1,2 #limit-each-tenants-rate #honor-retry-after:1,3
+# runs: docs/applications/groups.md#pause-one-tenant #keep-the-order-for-each-account #find-a-blocked-group
 # runs: docs/applications/schedules.md
 # runs: docs/applications/jobs.md
 # runs: docs/applications/history.md
@@ -89,10 +91,10 @@ def reader(options):
 
 def workers_and_testing(options):
     with reader(options) as r:
-        r.follow("workers.md#put-a-job-and-run-it")
-        check_excerpt("workers.md#put-a-job-and-run-it", 2, "jobs.php")
-        check_excerpt("workers.md#python", 1, "jobs.py")
-        check_excerpt("workers.md#go", 1, "jobs.go", indent=4)
+        r.follow("workers.md#run-an-example")
+        check_excerpt("workers.md#put-a-job", 1, "jobs.py")
+        check_excerpt("workers.md#put-a-job", 2, "jobs.py", indent=4)
+        check_excerpt("workers.md#run-the-jobs", 1, "jobs.py")
         until("the worker deletes the job", 60, lambda: r.client.stats()["cmd-delete"] == 1)
         r.cluster.kill("foreground")
         ca = r.cluster.dir / "prod"  # the reader also operates another cluster
@@ -115,7 +117,7 @@ def history(options):
         r.follow("history.md#see-why-a-job-failed", replace={r"\Z": " | sed 's/, on .*/, on web1/'"})
         check_excerpt("history.md#send-an-error-text", 1, "jobs.php", indent=8)
         r.put("reports", b"daily")
-        r.follow("workers.md#run-a-command-for-each-job", replace={r"\./make-report": "echo ran"})
+        r.follow("work.md#run-a-command-for-each-job", replace={r"\./make-report": "echo ran"})
 
 
 def without_systemd(options):
@@ -165,7 +167,8 @@ def groups(options):
         r.follow("groups.md#let-tenants-take-turns", 1)
         r.follow("groups.md#let-tenants-take-turns", 2)
         r.follow("groups.md#limit-each-tenants-rate")
-        r.follow("groups.md#honor-retry-after")
+        r.follow("groups.md#honor-retry-after", 1)
+        r.follow("groups.md#honor-retry-after", 3)
         r.follow("groups.md#pause-one-tenant")
         r.follow("groups.md#keep-the-order-for-each-account")
         first, _ = (r.put("ledger", b'{"account":"acme"}') for _ in range(2))

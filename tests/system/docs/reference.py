@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The manual's example files are valid, and its table of host sizes agrees with the node."""
 # runs: docs/reference/configuration.md
-# runs: docs/operations/monitoring.md#write-your-own-queries #prometheus:2
+# runs: docs/operations/monitoring.md#write-your-own-queries #prometheus:2 #alert-on-a-hung-worker
 # runs: docs/operations/kubernetes.md#scale-your-workers
 # runs: docs/operations/namespaces.md#add-the-listeners
 
@@ -33,6 +33,16 @@ def scaling_test(paused, throttled, jobs):
                                   "exp_samples": [{"labels": "{}", "value": jobs}]}]}
 
 
+def hung_worker_test():
+    """Returns a test for promtool, in which a follower and the leader report a stalled tube."""
+    stalled = 'coolbeans_tube_trouble{tube="emails",symptom="stalled",instance="%s"}'
+    series = {'coolbeans_serving{instance="a"}': 1, 'coolbeans_serving{instance="b"}': 0, stalled % "a": 1,
+              stalled % "b": 1}
+    query = manual.block("docs/operations/monitoring.md#alert-on-a-hung-worker").text
+    return {"interval": "1m", "input_series": [{"series": s, "values": str(v)} for s, v in series.items()],
+            "promql_expr_test": [{"expr": query, "exp_samples": [{"labels": stalled % "a", "value": 1}]}]}
+
+
 def example_files(options):
     testing.need("promtool")
     with tempfile.TemporaryDirectory(dir=options.work) as name:
@@ -50,7 +60,7 @@ def example_files(options):
         (folder / "query.yml").write_text(json.dumps({"tests": [{
             "interval": "1m", "input_series": [{"series": s, "values": str(v)} for s, v in series.items()],
             "promql_expr_test": [{"expr": query, "exp_samples": [leaders]}]},
-            scaling_test(0, 0, 503), scaling_test(1, 0, 3), scaling_test(0, "1 0", 3)]}))
+            scaling_test(0, 0, 503), scaling_test(1, 0, 3), scaling_test(0, "1 0", 3), hung_worker_test()]}))
         for command in ([options.bin / "coolbeans-node", "--check-config", "--config", "node.conf"],
                         ["promtool", "check", "config", "prometheus.yml"], ["promtool", "test", "rules", "query.yml"]):
             subprocess.run(command, cwd=folder, check=True)
