@@ -47,7 +47,7 @@ ALSO_READS: dict[str, Paths] = {
     "tests/guest/*": (*MANUAL, *DAEMON_SUPPORT, *MACHINES, "tests/package/image.sh"),
     "tests/guest/guest_kubernetes": ("tests/system/kubernetes",),
 }
-IMAGE = (*PRODUCT, *SUPPORT, *MANUAL, "tests/package/image.*")
+IMAGE = (*PRODUCT, *SUPPORT, *MANUAL, "tests/package/image.*", "tests/system/jobs/browser.py")
 FROM_SOURCE = (*PRODUCT, *SUPPORT, *MACHINES, "tests/package/source.sh", "docs/operations/source.md")
 # The tests that scripts/test runs. It also lints all other files, but CI repeats that after every commit.
 QUICK_TESTS = ("tests/lint", "tests/unit", "tests/model", "tests/sim", "tests/skips.txt", *DAEMON_SUPPORT,

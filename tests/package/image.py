@@ -5,22 +5,31 @@ image.sh passes the root and the configuration of a real image. Without them, th
 and the root consists of this host's /usr, the built programs and deploy/container/bin.
 """
 
-# runs: docs/operations/containers.md#replace-a-beanstalkd-container
+# runs: docs/operations/containers.md#replace-a-beanstalkd-container #open-the-dashboard
+# runs: README.md#run-it
 
+import contextlib
 import json
 import os
 import pathlib
 import re
 import shlex
 import signal
+import socket
 import subprocess
+import sys
+import threading
 import time
 
 import yaml
 
 from cbtest import ROOT, jobs, lab, manual, serve, testing
 from cbtest.beanstalk import connect
+from cbtest.dashboard import Visitor
 from cbtest.testing import check, equal, say, until
+
+sys.path.append(str((ROOT / "tests/system/jobs/browser.py").parent))  # scripts/release finds inputs by their paths
+from browser import Browser  # noqa: E402
 
 SOURCES = ROOT / "deploy/container"
 DOCKERFILE = (SOURCES / "Dockerfile").read_text()
@@ -89,11 +98,13 @@ class Engine:
     def first_process(self, name):
         return until(f"{name} runs", 30, lambda: serve.children(self.c.process[name].pid))[0]
 
-    def exec(self, name, *words):
+    def exec_command(self, name, *words):
         uid, gid = self.users[name].split(":")
         enter = ["nsenter", "--target", str(self.first_process(name)), "--mount", "--net", "--pid", "--root", "--wd"]
-        return subprocess.run([*enter, "--setuid", uid, "--setgid", gid, *CLEAN_ENV, *self.config["Env"], *words],
-                              capture_output=True, check=False, timeout=120)
+        return [*enter, "--setuid", uid, "--setgid", gid, *CLEAN_ENV, *self.config["Env"], *words]
+
+    def exec(self, name, *words):
+        return subprocess.run(self.exec_command(name, *words), capture_output=True, check=False, timeout=120)
 
     def output(self, name, *words):
         done = self.exec(name, *words)
@@ -167,7 +178,62 @@ def replaces_a_beanstalkd_image(net):
     check_jobs("restored into the default command", began)
     engine.stop("new")
     c.end(False)
-    manual.check_all_run()
+    manual.check_all_run(section="#replace-")
+
+
+def publish(host, mapping):
+    """Forwards ADDRESS:PORT:PORT to the container's own address, as the proxy behind Docker's -p does."""
+    address, outer, inner = mapping.split(":")
+    listener = socket.create_server((address, int(outer)))
+
+    def copy(source, target):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                target.sendall(data)
+            target.shutdown(socket.SHUT_WR)
+
+    def accept():
+        while True:
+            ends = listener.accept()[0], socket.create_connection((host.address, int(inner)))
+            for pair in ends, ends[::-1]:
+                threading.Thread(target=copy, args=pair, daemon=True).start()
+
+    threading.Thread(target=accept, daemon=True).start()
+
+
+def the_dashboard_opens_on_the_host(net):
+    engine, host = Engine(net, "dashboard"), net.host(11)
+    engine.run("queue", host)
+    until("a healthy container", 60, lambda: engine.health("queue") == 0)
+    engine.output("queue", "coolbeans", "put", "invoices", "hello")
+    for mapping in re.findall(r" -p (\S+)", re.search(r"docker run .*", (ROOT / "README.md").read_text())[0]):
+        publish(host, mapping)
+
+    def start(name, command):
+        words = shlex.split(command.removeprefix("docker exec -it queue "))
+        engine.c.spawn(name, *engine.exec_command("queue", *words))
+        until("the dashboard's address", 60, lambda: "Ctrl-C" in engine.c.log(name))
+        return 0, engine.c.log(name)
+
+    start("default", "coolbeans dashboard --port 8301")
+    for port in 8300, 8301:
+        with socket.socket() as probe:
+            check(probe.connect_ex((host.address, port)) != 0, f"port {port} is open without --expose")
+    command = manual.block("README.md#run-it").text
+    printed = manual.follow("docs/operations/containers.md#open-the-dashboard", lambda text: start("published", text))
+    equal(manual.block("docs/operations/containers.md#open-the-dashboard").steps()[0][0], command.strip(), "the README")
+    url, address, secret = re.search(r"http://(\S+?)/(\w+)/", printed).group(0, 1, 2)
+    with Browser() as browser:
+        browser.get(url)
+        browser.sees("table", "invoices")
+    for method, path in ("GET", ""), ("GET", "overview"), ("GET", f"{secret[::-1]}/overview"), ("POST", "delete?id=1"):
+        equal(Visitor(address).status(method, path), 403, f"the status of /{path}")
+    equal(Visitor(f"{host.address}:8300").status("GET", f"{secret}/"), 403, "the status under the container's address")
+    equal(Visitor(address).status("POST", f"{secret}/delete?id=1"), 200, "the status of a delete with the secret")
+    engine.stop("queue")
+    engine.c.end(False)
+    for section in "#open-", "#run-it":
+        manual.check_all_run(section=section)
 
 
 def the_compose_file_survives_a_reboot(net):
@@ -210,4 +276,5 @@ if __name__ == "__main__":
     parser.add_argument("--config", type=pathlib.Path, help="the output of 'buildah inspect' for that image")
     parser.add_argument("--jobs", type=int, default=100, help="the number of jobs in beanstalkd's binlog")
     OPTIONS = testing.parse(parser)
-    testing.main([lab.in_a_net(replaces_a_beanstalkd_image), lab.in_a_net(the_compose_file_survives_a_reboot)], OPTIONS)
+    TESTS = replaces_a_beanstalkd_image, the_dashboard_opens_on_the_host, the_compose_file_survives_a_reboot
+    testing.main([lab.in_a_net(test) for test in TESTS], OPTIONS)

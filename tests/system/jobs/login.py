@@ -43,6 +43,7 @@ def unsafe_options_are_refused(options):
                 ("the form", users, url + ";Domain=x"), ("either", url, users, "--user-header=User"),
                 ("--secret-file", listen, "--user-header=User"), ("line 2", url, f"--users={c.dir}/md5"),
                 ("no users", url, f"--users={c.dir}/empty"),
+                ("needs --port", "--expose"), ("excludes", "--expose", "--port=8300", url, users),
                 ("characters", listen, "--user-header=User", f"--secret-file={c.dir}/empty")]:
             c.tool.refuses(reason, "dashboard", "--dir", c.dir, *flags, code=2)
 

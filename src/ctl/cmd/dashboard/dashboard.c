@@ -54,8 +54,10 @@ static void announce(struct cli *cli, const struct dashboard *d, const char *add
 {
     const struct dashboard_config *c = d->config;
     if (!c->is_shared) {
-        cb_buf_printf(&cli->out, cli->json ? "{\"url\":\"http://%s%s\"}\n" : "http://%s%s\n",
-                      address, d->guard.prefix);
+        /* The guard admits only a loopback name, also with --expose. */
+        cb_buf_printf(&cli->out,
+                      cli->json ? "{\"url\":\"http://127.0.0.1%s%s\"}\n" : "http://127.0.0.1%s%s\n",
+                      strrchr(address, ':'), d->guard.prefix);
         cli_flush(cli);
         fprintf(stderr, "Anyone with this address can read %sjobs. Press Ctrl-C to stop.\n",
                 ctl_installed_is_viewer() ? "" : "and delete ");
@@ -130,6 +132,9 @@ static enum cli_exit run(struct cli *cli)
 static const struct cb_option dashboard_flags[] = {
     {OPTION(port, "port", NUMBER, "PORT"), .max = UINT16_MAX,
      .help = "listen on this loopback port (default: any free port)"},
+    {OPTION(expose, "expose", FLAG, NULL),
+     .help = "listen on --port of every IPv4 address, so that a container can publish it; the "
+             "secret address is still required"},
     {OPTION(listen, "listen", ADDRESS, "ADDR:PORT"),
      .help = "share the dashboard at this address or unix:PATH (default with "
              "--public-url: " DASHBOARD_DEFAULT_LISTEN ")"},

@@ -59,6 +59,9 @@ static const char *check_header_login(const struct dashboard_config *c)
 /* Returns the mistake, or NULL. */
 static const char *check_options(struct dashboard_config *c)
 {
+    if (c->expose && (c->is_shared || c->port == 0)) {
+        return "--expose needs --port, and excludes --listen and --public-url";
+    }
     if (!c->is_shared) {
         bool has_login = c->users != NULL || c->user_header != NULL || c->admins != NULL ||
                          c->secret_file != NULL;
@@ -109,7 +112,8 @@ bool dashboard_config_load(struct dashboard_config *c, struct cb_buf *error)
         (void)snprintf(c->address, sizeof(c->address), "%s",
                        c->listen != NULL ? c->listen : DASHBOARD_DEFAULT_LISTEN);
     } else {
-        (void)snprintf(c->address, sizeof(c->address), "127.0.0.1:%" PRIu64, c->port);
+        (void)snprintf(c->address, sizeof(c->address), "%s:%" PRIu64,
+                       c->expose ? "0.0.0.0" : "127.0.0.1", c->port);
     }
     const char *mistake = check_options(c);
     if (mistake != NULL) {

@@ -16,6 +16,7 @@
 
 struct dashboard_config {
     uint64_t port;
+    bool expose;
     const char *listen, *public_url, *users, *admins, *user_header, *secret_file;
 
     /* Set by dashboard_config_load. */
