@@ -1,4 +1,4 @@
-/* Decides whether a tube is in trouble, and why its jobs wait (docs/reference/jobs.md, ADR 42).
+/* Decides whether a tube is in trouble, and why its jobs wait (reference/diagnosis.md, ADR 42).
  *
  * Symptoms decide the concern, and the state explains them. The result depends only on the tube's
  * row. An older leader leaves fields at 0, so the rules that need them do not match.

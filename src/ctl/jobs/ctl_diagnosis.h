@@ -1,4 +1,4 @@
-/* The words for a tube's diagnosis, for all commands and the dashboard (docs/reference/jobs.md).
+/* The words for a tube's diagnosis, for all commands and the dashboard (reference/diagnosis.md).
  * Each text is one line without its end, and may be empty.
  *
  * Owns:     nothing.

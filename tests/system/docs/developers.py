@@ -199,6 +199,20 @@ def jobs_and_schedules(options):
                  replace={"schedules.txt": str(r.cluster.dir / "schedules.txt")})
 
 
+def moving_to_another_tube(options):
+    with reader(options) as r:
+        r.run("coolbeans policy set emials unique=body; coolbeans policy set other max-attempts=1 dead-letter=emials")
+        ready = [r.put("emials", b"%d" % n) for n in range(20)]  # more than one redrive takes
+        dead_letter, buried = r.put("other", b"dead"), r.put("emials", b"buried")
+        r.fail(dead_letter, 1)
+        r.client.bury(r.client.reserve_job(buried)[0])
+        delayed = r.client.put(b"delayed", delay=600)
+        r.follow("jobs.md#move-jobs-to-another-tube", replace={r"\A": f"cd {r.cluster.dir}\n"})
+        found = [r.client.stats_job(job) for job in (*ready, dead_letter, buried, delayed)]
+        equal([(job["tube"], job["state"]) for job in found],
+              [("emails", "ready")] * 20 + [("emials", state) for state in ("ready", "buried", "delayed")], "the jobs")
+
+
 def laravel(options):
     with reader(options) as r:
         app = Application(r.cluster, r.client)
@@ -253,4 +267,4 @@ def symfony(options):
 if __name__ == "__main__":
     shell.isolate()
     testing.main([workers_and_testing, history, without_systemd, retries, duplicates_and_limits, groups,
-                  jobs_and_schedules, laravel, symfony, manual.check_all_run])
+                  jobs_and_schedules, moving_to_another_tube, laravel, symfony, manual.check_all_run])
