@@ -78,7 +78,7 @@ set(CB_GRPC_CORE "${CMAKE_MATCH_1}")
 if(NOT grpc_suffix OR CB_GRPC_CORE LESS 29)
   message(FATAL_ERROR
     "coolbeans needs the shared library of gRPC 1.51 or later (libgrpc.so.29), but found ${grpc_file}. "
-    "Install a later gRPC and set CMAKE_PREFIX_PATH, or use the tarball: see docs/operations/tarball.md.")
+    "Install a later gRPC and set CMAKE_PREFIX_PATH, or use the tarball: see docs/operations/other-installations.md.")
 elseif(NOT CB_GRPC_CORE MATCHES "^(29|56)$")
   message(WARNING
     "${grpc_file} is neither gRPC 1.51 nor 1.83, the tested versions. "

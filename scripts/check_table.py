@@ -48,7 +48,7 @@ ALSO_READS: dict[str, Paths] = {
     "tests/guest/guest_kubernetes": ("tests/system/kubernetes",),
 }
 IMAGE = (*PRODUCT, *SUPPORT, *MANUAL, "tests/package/image.*", "tests/system/jobs/browser.py")
-FROM_SOURCE = (*PRODUCT, *SUPPORT, *MACHINES, "tests/package/source.sh", "docs/operations/source.md")
+FROM_SOURCE = (*PRODUCT, *SUPPORT, *MACHINES, "tests/package/source.sh", "docs/operations/other-installations.md")
 # The tests that scripts/test runs. It also lints all other files, but CI repeats that after every commit.
 QUICK_TESTS = ("tests/lint", "tests/unit", "tests/model", "tests/sim", "tests/skips.txt", *DAEMON_SUPPORT,
                *(f"tests/system/{name}.py" for name in ("protocol/smoke", "protocol/process", "jobs/commands",

@@ -8,8 +8,8 @@
 # --debian-12 uses a source archive on Debian 12, without the backports.
 # --as-ubuntu makes the root look like Ubuntu 24.04, without a libraft package. scripts/setup must then build libraft, here from
 # the archive in Debian's source package. Only scripts/run --check follows.
-# runs: docs/operations/source.md#from-source:1,2
-PAGE=operations/source.md
+# runs: docs/operations/other-installations.md#from-source:1,2
+PAGE=operations/other-installations.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

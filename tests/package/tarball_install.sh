@@ -2,8 +2,8 @@
 # Installs the tarball on a Debian with systemd and none of the libraries, with the commands of the manual.
 #
 # usage: tarball_install.sh WORK_DIR [PACKAGES_DIR]
-# runs: docs/operations/tarball.md#the-tarball #services-from-the-tarball:1,2
-PAGE=operations/tarball.md
+# runs: docs/operations/other-installations.md#the-tarball #services-from-the-tarball:1,2
+PAGE=operations/other-installations.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # shellcheck source=tests/package/tarball_lib.sh

@@ -69,7 +69,7 @@ def example_files(options):
 def host_sizes(options):
     """Extrapolates from a sample of jobs. A row is left out if this host has less memory than it names."""
     page = (ROOT / "docs/operations/sizing.md").read_text()
-    rows = re.findall(r"^\| ([\d,]+) jobs \| [\d,]+ \| (\d+) (\w+) \| (\d+) GiB \|$", page, re.M)
+    rows = re.findall(r"^\| ([\d,]+) jobs \| [\d,]+ jobs \| (\d+) (\w+) \| (\d+) GiB \|$", page, re.M)
     equal(len(rows), 3, "rows of the table")
     for count, memory, unit, disk_gib in rows:
         count, limit = int(count.replace(",", "")), int(memory) * UNITS[unit]

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Three hosts by the book, as Debian's installer makes them: the own name stands for 127.0.1.1.
 
-What is run is read from docs/operations/source.md, from deploy/examples/three-hosts and from the units that `cmake --install` lays down.
+What is run is read from docs/operations/other-installations.md, from deploy/examples/three-hosts and from the units
+that `cmake --install` lays down.
 """
-# runs: docs/operations/source.md#start-the-daemons-by-hand:1,2,3
+# runs: docs/operations/other-installations.md#start-the-daemons-by-hand:1,2,3
 
 import pathlib
 import re
@@ -15,7 +16,7 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
 EXAMPLE = ROOT / "deploy/examples/three-hosts"
-BY_HAND = "docs/operations/source.md#start-the-daemons-by-hand"
+BY_HAND = "docs/operations/other-installations.md#start-the-daemons-by-hand"
 TRY = re.compile(r"^ *(bash -c '.*/dev/tcp/.*)$", re.M)
 
 

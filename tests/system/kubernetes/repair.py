@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The manual's procedure repairs a release whose pods cannot start, and rendered manifests can be applied again."""
 
-# runs: docs/operations/helm-repair.md#repair-a-helm-release
+# runs: docs/operations/recovery.md#repair-a-helm-release
 # runs: docs/reference/helm.md#without-helm-releases
 
 import chart
@@ -12,7 +12,7 @@ from cbtest import lab, manual
 from cbtest.beanstalk import connect
 from cbtest.testing import equal, until
 
-REPAIR = "docs/operations/helm-repair.md#repair-a-helm-release"
+REPAIR = "docs/operations/recovery.md#repair-a-helm-release"
 RENDERED = "docs/reference/helm.md#without-helm-releases"
 NODES = [f"{NAME}-{i}" for i in range(3)]
 

@@ -204,7 +204,7 @@ const struct cli_command cmd_upgrade_plan = {
     .description =
         "Prints the order of a rolling upgrade, with one command for each host. Changes nothing.\n"
         "Exit status: 1 if the first step would have to wait, 3 without a leader.",
-    .examples = "coolbeans upgrade-plan --to 0.4.0",
+    .examples = "coolbeans upgrade-plan --to 0.8.0",
     .effect = CLI_READS,
     .needs = CLI_NODES,
     .timeout = "1s",
