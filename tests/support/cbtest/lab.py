@@ -157,7 +157,7 @@ class Net:
 
 
 def show_logs(folder):
-    for path in sorted(folder.rglob("*log")):
+    for path in sorted(filter(pathlib.Path.is_file, folder.rglob("*log"))):
         lines = path.read_text(errors="replace").splitlines()
         print(f"--- {path.relative_to(folder)}, the last of {len(lines)} lines", *lines[-15:], sep="\n", flush=True)
 
