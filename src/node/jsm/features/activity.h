@@ -129,6 +129,8 @@ void jsm_activity_count_group(struct jsm_tube *t,
                               struct jsm_group_count *g,
                               uint32_t ready,
                               enum jsm_group_flow flow);
+/* Returns true if the group's jobs are no backlog, because it is closed or has just reopened. */
+bool jsm_activity_is_limited(const struct jsm_group_count *g, uint64_t now_ns);
 /* A framework has put a job whose body reports a failure. */
 void jsm_activity_add_reported_failure(struct jsm_tube *t, enum cb_condition condition);
 

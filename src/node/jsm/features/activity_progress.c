@@ -179,8 +179,8 @@ void jsm_progress_sample(struct jsm_progress *p, uint64_t now_ns, uint32_t level
 /* ---- limited groups ---- */
 
 /* A group that reopens stays out of the backlog for as long as it was closed, up to JSM_RECENT_S.
- * So a rate keeps it out for good, but short retries do not. Returns true if it is out now. */
-static bool update_limited(struct jsm_group_count *g, enum jsm_group_flow flow, uint64_t now_ns)
+ * So a rate keeps it out for good, but short retries do not. */
+static void set_flow(struct jsm_group_count *g, enum jsm_group_flow flow, uint64_t now_ns)
 {
     bool is_closed = flow == JSM_GROUP_CLOSED;
     if (is_closed && g->flow != JSM_GROUP_CLOSED) {
@@ -188,7 +188,12 @@ static bool update_limited(struct jsm_group_count *g, enum jsm_group_flow flow, 
     } else if (!is_closed && g->flow == JSM_GROUP_CLOSED) {
         g->limited_ns = now_ns + cb_min(now_ns - g->limited_ns, JSM_RECENT_S * CB_NS_PER_S);
     }
-    return is_closed || now_ns < g->limited_ns;
+    g->flow = (uint8_t)flow;
+}
+
+bool jsm_activity_is_limited(const struct jsm_group_count *g, uint64_t now_ns)
+{
+    return g->flow == JSM_GROUP_CLOSED || now_ns < g->limited_ns;
 }
 
 /* A starved group never changes, so nothing would count it again. The sums of reopened groups
@@ -222,18 +227,18 @@ void jsm_activity_count_group(struct jsm_tube *t,
                               uint32_t ready,
                               enum jsm_group_flow flow)
 {
-    bool is_limited = update_limited(g, flow, t->machine->now_ns);
+    t->n_closed +=
+        (flow == JSM_GROUP_CLOSED ? ready : 0) - (g->flow == JSM_GROUP_CLOSED ? g->ready : 0);
+    t->n_held_back +=
+        (flow != JSM_GROUP_OPEN ? ready : 0) - (g->flow != JSM_GROUP_OPEN ? g->ready : 0);
+    set_flow(g, flow, t->machine->now_ns);
+    bool is_limited = jsm_activity_is_limited(g, t->machine->now_ns);
     bool is_reopened = is_limited && flow != JSM_GROUP_CLOSED;
     if (is_reopened || g->epoch != 0) {
         count_reopened(t, g, ready, is_reopened);
     }
     t->limited_change += is_limited ? ready - g->ready : 0;
-    t->n_closed +=
-        (flow == JSM_GROUP_CLOSED ? ready : 0) - (g->flow == JSM_GROUP_CLOSED ? g->ready : 0);
-    t->n_held_back +=
-        (flow != JSM_GROUP_OPEN ? ready : 0) - (g->flow != JSM_GROUP_OPEN ? g->ready : 0);
     g->ready = ready;
-    g->flow = (uint8_t)flow;
 }
 
 /* ---- reading ---- */

@@ -150,7 +150,7 @@ bool jsm_read_backlog_head(const struct jsm *m, uint32_t place, uint64_t *age_ns
             const struct jsm_job *j = take_first(s, &slots, false);
             const struct jsm_member *member = jsm_member_of(j);
             if (j->indexed_condition != CB_CONDITION_FAILED &&
-                (member == NULL || !member->group->count.is_limited)) {
+                (member == NULL || !jsm_activity_is_limited(&member->group->count, m->now_ns))) {
                 *age_ns = age_without_delay_ns(j);
                 *pri = j->pri;
                 return true;

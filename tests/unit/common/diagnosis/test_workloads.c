@@ -219,6 +219,7 @@ static void the_diagnosis_agrees_with_the_model(CB_UNUSED void **unused)
     assert_int_equal(total.new_warnings, 0);
     assert_true(1000 * total.new_troubles < total.looks);
     assert_true(1000 * total.new_troubles_of_older_nodes < total.looks);
+    assert_true(100 * total.unhidden < total.looks);
     assert_true(100 * total.all.found >= 99 * total.all.played);
     assert_int_equal(total.hidden, 0);
 }

@@ -268,7 +268,32 @@ static void growth_counts_while_no_run_ends_but_one_batch_does_not(CB_UNUSED voi
     repeat(s, 20, "+4; " PUT "tick");
     EXPECT(s, 0, BEHIND, NONE);
     repeat(s, 225, "+4; " PUT "tick");
-    EXPECT(s, 0, BEHIND, STOPPED);
+    EXPECT(s, 0, STALLED, STOPPED);
+    jsm_script_destroy(s);
+}
+
+static void a_first_run_is_overdue_once_the_backlog_has_long_grown(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(POLICY(KEY(CONCURRENCY) = N(1)), 0);
+    jsm_script_run(s, HANG);
+    repeat(s, 55, "+4; " PUT "tick");
+    EXPECT(s, 0, NONE, NONE);
+    repeat(s, 15, "+4; " PUT "tick");
+    EXPECT(s, 0, STALLED, NONE);
+    jsm_script_destroy(s);
+}
+
+static void a_worker_that_watches_many_tubes_excuses_them(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 10);
+    for (unsigned i = 0; i < 40; i++) {
+        char line[40];
+        (void)snprintf(line, sizeof(line), "c2> watch t%u", i);
+        jsm_script_run(s, line);
+    }
+    jsm_script_run(s, "c3> use t0; c3> put 0 0 999999 x; c2> reserve; " PUT "tick");
+    assert_true(row_after(s, 100)->progress.is_worker_elsewhere);
+    EXPECT(s, 100, NONE, NONE);
     jsm_script_destroy(s);
 }
 
@@ -304,6 +329,46 @@ static void a_closed_group_is_no_backlog_and_hides_none(CB_UNUSED void **unused)
     pause_group(s, 0);
     assert_in_range(diagnosis_growth(row_after(s, 0)), 55, 65);
     jsm_script_destroy(s);
+}
+
+static void a_short_closure_does_not_hide_a_starved_group(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(POLICY(KEY(GROUP) = TEXT("0")), 0);
+    jsm_script_run(s, PUT "tick");
+    for (unsigned i = 0; i < 10; i++) {
+        pause_group(s, 1);
+        jsm_script_run(s, "+1; tick");
+        repeat(s, 9, "+1; " PUT "tick");
+    }
+    assert_in_range(diagnosis_growth(row_after(s, 0)), 40, 60);
+
+    pause_group(s, 100);
+    assert_int_equal(row_after(s, 0)->progress.backlog, 0);
+    jsm_script_run(s, "+100; tick");
+    assert_int_equal(row_after(s, 0)->progress.backlog, 0);
+    assert_int_equal(row_after(s, 61)->progress.backlog, 91);
+    jsm_script_destroy(s);
+}
+
+static void a_run_that_sets_its_job_aside_fails_only_if_none_finishes(CB_UNUSED void **unused)
+{
+    const struct {
+        const char *command, *arguments;
+        bool others_finish, is_failing;
+    } cases[] = {
+        {"release", "9 600", true, false}, {"bury", "9", true, false},
+        {"release", "9 0", true, true},    {"release", "9 600", false, true},
+        {"bury", "9", false, true},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct jsm_script *s = start(NULL, 0);
+        for (unsigned n = 1; n <= 24; n++) {
+            bool finishes = cases[i].others_finish && n % 4 == 0;
+            run_job(s, finishes ? "delete" : cases[i].command, finishes ? "" : cases[i].arguments);
+        }
+        assert_int_equal(diagnose(row_after(s, 0)).symptom == SYMPTOM_FAILING, cases[i].is_failing);
+        jsm_script_destroy(s);
+    }
 }
 
 static void rare_failures_count_until_a_job_finishes(CB_UNUSED void **unused)
@@ -416,7 +481,11 @@ int main(void)
         cmocka_unit_test(only_a_rate_a_gate_or_the_order_excuses_a_stall),
         cmocka_unit_test(a_long_run_raises_the_limit_unless_it_has_hung),
         cmocka_unit_test(growth_counts_while_no_run_ends_but_one_batch_does_not),
+        cmocka_unit_test(a_first_run_is_overdue_once_the_backlog_has_long_grown),
+        cmocka_unit_test(a_worker_that_watches_many_tubes_excuses_them),
         cmocka_unit_test(a_closed_group_is_no_backlog_and_hides_none),
+        cmocka_unit_test(a_short_closure_does_not_hide_a_starved_group),
+        cmocka_unit_test(a_run_that_sets_its_job_aside_fails_only_if_none_finishes),
         cmocka_unit_test(rare_failures_count_until_a_job_finishes),
         cmocka_unit_test(a_postponed_run_has_neither_finished_nor_failed),
         cmocka_unit_test(expiry_is_trouble_only_in_the_tube_that_has_lost_the_jobs),

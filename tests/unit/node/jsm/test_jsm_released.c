@@ -46,7 +46,7 @@ static const struct {
     [6] = {400, 0xa34490aa66931bda, 0x481efa7705f91237},
     [7] = {420, 0x6459fa6c057d50d8, 0x5a7d11874ed8b3bc},
     [8] = {100, 0x7ff1c37a9afb33f3, 0xc78adb561dd3a883},
-    [9] = {40, 0xae7f242687e4e992, 0x2cde5db8f73a5f62},
+    [9] = {40, 0x250bb3d1a551946a, 0x8153b5700781879c},
 };
 
 #define FOLD(digest, ...)                                                                          \
