@@ -1,5 +1,5 @@
-/* No corrupt page of a database harms the check of a start, or the requests for the pages of a walk,
- * a commit or a batch of reads. If the check passes, a load and a batch of reads return the stored
+/* No corrupt page of a database harms the check of a start, or the readahead for a walk, a commit
+ * or a batch of reads. If the check passes, a load and a batch of reads return the stored
  * records or fail. Each four bytes of the input select a B-tree page, an offset and a new byte.
  * A commit can exit the process, so test_store_damage runs that. */
 #include <fcntl.h>

@@ -153,6 +153,7 @@ GOOD = {
     TOP + "seam/seam.c": '#include "node/jsm/features/group.h"\nt->groups;\n',
     TOP + "queue/job.c": '#include "node/jsm/seam/seam.h"\njsm_catalog_set_state(j, 0); /* t->groups */\n',
     TOP + "features/group_turn.c": '#include "node/jsm/features/failure.h"\nt->groups;\n',
+    TOP + "features/group.c": '#include "node/jsm/features/edit.h"\n',
     TOP + "features/window.c": '#include "node/jsm/features/capacity.h"\n#include "node/jsm/features/namespace.h"\n',
 }
 BAD = [

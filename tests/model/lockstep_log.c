@@ -74,6 +74,15 @@ static uint64_t pick_conn(struct cb_rng *rng,
     return number;
 }
 
+/* An edit needs a job that has never run, which a busy log seldom picks by chance. */
+static bool continues_edit(const struct model_job *j, const struct model_conn *c, enum cb_op op)
+{
+    if (j->state == CB_STATE_RESERVED) {
+        return op == CB_OP_RELEASE && j->holder == c && j->editable_from != 0;
+    }
+    return op == CB_OP_RESERVE_JOB && j->reserves == j->edits && j->state == CB_STATE_DELAYED;
+}
+
 /* Mostly a job that the op can work on. */
 static uint64_t
 pick_job(struct cb_rng *rng, const struct model *m, const struct model_conn *c, enum cb_op op)
@@ -85,6 +94,11 @@ pick_job(struct cb_rng *rng, const struct model *m, const struct model_conn *c, 
     bool by_holder = op == CB_OP_RELEASE || op == CB_OP_BURY || op == CB_OP_TOUCH ||
                      op == CB_OP_RESERVE_AGAIN || (op == CB_OP_DELETE && percent(rng, 70));
     uint32_t start = below(rng, m->n_jobs);
+    for (uint32_t i = 0; i < m->n_jobs && (op == CB_OP_RELEASE || start % 2 == 0); i++) {
+        if (continues_edit(m->jobs[i], c, op)) {
+            return m->jobs[i]->id;
+        }
+    }
     for (uint32_t i = 0; i < m->n_jobs && !percent(rng, 2); i++) {
         const struct model_job *j = m->jobs[(start + i) % m->n_jobs];
         bool stuck = j->state == CB_STATE_BURIED || j->state == CB_STATE_DELAYED;

@@ -37,8 +37,8 @@ struct archive_job {
     struct cb_span extras; /* valid bytes of cb_extras_put, without the unique key */
 };
 
-/* Takes the job's edits out of its counts, for a target that cannot store its extras. Their releases
- * would otherwise make it a retrying job. */
+/* Takes the job's edits out of its counts, for a target that cannot store its extras. Their
+ * releases would otherwise make it a retrying job. */
 void archive_job_uncount_edits(struct archive_job *job);
 
 struct archive_head {
