@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each difference from the last release that old_scripts.py accepts has a row on the upgrade page."""
+"""Each difference from the last release that old_scripts.py accepts has a row in the newest release's notes."""
 
 from old_scripts_corrections import CORRECTIONS
 
@@ -7,7 +7,7 @@ from cbtest import ROOT, testing
 
 
 def corrections_are_documented(_options):
-    page = (ROOT / "docs/operations/upgrade.md").read_text().split("\n### From ")[1]
+    page = (ROOT / "docs/reference/releases.md").read_text().split("\n## ")[1]
     testing.equal([row for _, _, row in CORRECTIONS if row not in page], [], "corrections without a row")
 
 
