@@ -1,4 +1,4 @@
-/* Groups in the reference model (docs/reference/policies.md). A group is only a name that jobs
+/* Groups in the reference model (docs/reference/groups.md). A group is only a name that jobs
  * share, and each question scans the jobs.
  *
  * Owns:     nothing.

@@ -20,6 +20,7 @@
 # runs: docs/reference/cli.md
 # runs: docs/reference/jobs.md
 # runs: docs/reference/policies.md
+# runs: docs/reference/groups.md
 # runs: docs/reference/schedules.md
 # runs: docs/operations/namespaces.md#work-inside-a-namespace
 # runs: docs/operations/install.md#without-systemd
@@ -175,7 +176,7 @@ def groups(options):
         first, _ = (r.put("ledger", b'{"account":"acme"}') for _ in range(2))
         equal(r.fail(first, 10)["state"], "buried", "a job after its last attempt")
         r.follow("groups.md#find-a-blocked-group")
-        r.follow("reference/policies.md#groups-with-other-keys")
+        r.follow("reference/groups.md#groups-with-other-keys")
         r.has_policy("reindex", "unique=json:id", "group=json:id", "group-concurrency=1")
 
 
