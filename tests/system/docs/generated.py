@@ -119,7 +119,7 @@ def scrape(options):
         tool("schedule", "set", "s", "--every", "1s", "--overlap", "skip", "--tube", "t", "body")
         with c.client() as client:
             client.use("t")
-            job = client.put(b"job")
+            job = client.put(b"job", pri=0)  # a release to another priority would be an edit, and no run
             for _ in range(10):  # a looping job is trouble
                 client.release(client.reserve_job(job)[0], 0)
             found = []
