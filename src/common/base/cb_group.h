@@ -1,4 +1,4 @@
-/* The name of a job's group (docs/reference/policies.md).
+/* The name of a job's group (docs/reference/groups.md).
  *
  * Names are replicated, so these results must never change.
  * Owns:     nothing.

@@ -1,4 +1,4 @@
-/* Reads the groups of a tube (docs/reference/policies.md, ADR 31).
+/* Reads the groups of a tube (docs/reference/groups.md, ADR 31).
  *
  * Owns:     nothing; names are borrowed until the next jsm_apply.
  * Threads:  as jsm.h. */

@@ -1,4 +1,4 @@
-/* Gates close and open as docs/reference/policies.md specifies, and the corrections of feature
+/* Gates close and open as docs/reference/groups.md specifies, and the corrections of feature
  * level 8 hold. A body is [GROUP]. */
 #include "common/base/cb_caps.h"
 #include "common/base/cb_limits.h"

@@ -1,4 +1,4 @@
-/* Groups take turns, and keep their limits and order as docs/reference/policies.md specifies, also
+/* Groups take turns, and keep their limits and order as docs/reference/groups.md specifies, also
  * when the machine is reloaded from its records after every line. A body is [GROUP] or
  * [GROUP,KEY]. */
 #include "node/jsm/jsm_group.h"
