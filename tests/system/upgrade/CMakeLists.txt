@@ -9,6 +9,7 @@ cb_system_test(from_0_6 long SCRIPT with_policies.py RELEASES b500893e ARGS --re
 cb_system_test(from_0_7 e2e SCRIPT with_policies.py RELEASES 390ddb1c ARGS --release 390ddb1c)
 cb_system_test(during_kick long TIMEOUT 1200 RELEASES ${last_release})
 cb_system_test(corrections e2e)
+cb_system_test(old_services long TIMEOUT 1200 RELEASES ${last_release})
 cb_system_test(old_scripts_options long SCRIPT old_scripts.py RELEASES ${last_release} ARGS abbreviations)
 foreach(part RANGE 1 10)
   cb_system_test(old_scripts_${part} long SCRIPT old_scripts.py TIMEOUT 2400 RELEASES ${last_release}
