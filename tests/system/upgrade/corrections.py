@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each difference from the last release that old_scripts.py accepts has a row in the newest release's notes."""
+"""Each difference from the last release that the comparisons accept has a row in the newest release's notes."""
 
 from old_scripts_corrections import CORRECTIONS
 

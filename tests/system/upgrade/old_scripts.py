@@ -21,7 +21,7 @@ import uuid
 
 import old_scripts_cluster as cluster
 from old_scripts_cluster import BURIED, DEAD, DELAYED, FINISHED, READY, RESERVED
-from old_scripts_corrections import CORRECTIONS
+from old_scripts_corrections import uncorrected
 
 from cbtest import CACHE, ROOT, releases, testing, tool_calls
 from cbtest.cluster import PATIENCE_S
@@ -140,8 +140,7 @@ class Case:
             daemons, tls = self.old if setup == OLD_DAEMONS else self.options.bin, setup == WITH_TLS
             new = self.outcome(daemons, self.options.bin, tls)
             found |= {f"{setup}: {text}" for text in differences(self.old_outcome(tls), new)}
-        left = {text for text in found
-                if not any(re.search(case, self.name) and re.search(what, text) for case, what, _ in CORRECTIONS)}
+        left = uncorrected(self.name, found)
         say("\n    ".join([f"{self.name[:110]}: {sorted(set(self.old_outcome(False).statuses.values()))}, "
                            f"{len(found)} differences", *sorted(left)]))
         if left:  # the stored outcome may be the odd one, and would then fail every later run

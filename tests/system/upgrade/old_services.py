@@ -16,7 +16,7 @@ import time
 from typing import Callable, NamedTuple
 
 from old_scripts import Outcome, differences
-from old_scripts_corrections import CORRECTIONS
+from old_scripts_corrections import uncorrected
 
 from cbtest import jobs, ports, releases, serve, testing
 from cbtest.beanstalk import Client, Closed, Refused, connect
@@ -283,8 +283,7 @@ def unexplained(options, name, kind, event):
     old, new = (outcome(options, folder, kind, event)
                 for folder in (releases.programs(options, options.release), options.bin))
     found = differences(old, new)
-    left = {text for text in found
-            if not any(re.search(case, name) and re.search(what, text) for case, what, _ in CORRECTIONS)}
+    left = uncorrected(name, found)
     say("\n    ".join([f"{name}: {new.statuses}, {sorted(new.state)}, {len(found)} differences", *sorted(left)]))
     return left
 
