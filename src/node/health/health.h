@@ -91,6 +91,7 @@ struct health_table {
     uint64_t now_ns;   /* of the last update */
     uint64_t led_term; /* the term in which this member leads; 0: it does not */
     bool hears_proxy;  /* it has a live stream of some proxy */
+    bool hears_other_host, leads_by_transfer; /* by a proxy's report; after a TimeoutNow */
     uint64_t commit_index, last_index;
     struct health_row rows[CB_CLUSTER_NODES_MAX]; /* in the order of Raft's configuration */
     size_t n;

@@ -7,6 +7,8 @@
 
 /* A report expires when this many further ones should have arrived. */
 #define MISSED_MAX 3
+/* Each guess after which leadership has returned delays the next one by this much more. */
+#define GUESS_DELAY_NS (120 * CB_NS_PER_S)
 
 void reach_fini(struct reach_list *l)
 {
@@ -37,9 +39,12 @@ static bool is_lost_to(const struct reach_entry *e, uint64_t self, uint64_t othe
 
 void reach_update(struct reach_list *l, struct health_table *t)
 {
+    t->hears_other_host = false;
     for (size_t i = l->n; i > 0; i--) {
         if (t->now_ns >= l->entries[i - 1].expires_ns) {
             l->entries[i - 1] = l->entries[--l->n];
+        } else if (!l->entries[i - 1].is_local) {
+            t->hears_other_host = true;
         }
     }
     for (struct health_row *row = t->rows; row < t->rows + t->n; row++) {
@@ -68,8 +73,9 @@ unsigned reach_signals(const struct reach_list *l, const struct health_table *t,
     return signals;
 }
 
-/* Returns true if a majority replies only over Raft, and no follower's release sends signals. No
- * report can then arrive. Those followers' own release would hand over, so this member does too. */
+/* Returns true if the running followers reply only over Raft, and their release sends no signals.
+ * No report can then arrive. That release would guess that the leader's host is at fault, so this
+ * member does too. Against a minority, a report from another host disproves the guess. */
 static bool has_only_mute_followers(const struct health_table *t)
 {
     size_t mute = 0;
@@ -82,7 +88,7 @@ static bool has_only_mute_followers(const struct health_table *t)
         }
         mute++;
     }
-    return mute > t->n / 2;
+    return mute > t->n / 2 || (mute > 0 && !t->hears_other_host);
 }
 
 /* The member need not be healthy: workers must reach a full cluster to drain it. */
@@ -107,7 +113,7 @@ uint32_t reach_gain(const struct health_table *t, const struct health_row *row)
 
 struct reach_rule reach_step(struct reach_rule last, const struct health_table *t)
 {
-    struct reach_rule next = {.since_ns = last.since_ns};
+    struct reach_rule next = {.since_ns = last.since_ns, .guesses = last.guesses};
     bool is_successor = false;
     for (const struct health_row *row = t->rows; t->led_term != 0 && row < t->rows + t->n; row++) {
         next.gain = (uint32_t)cb_max(next.gain, reach_gain(t, row));
@@ -116,6 +122,15 @@ struct reach_rule reach_step(struct reach_rule last, const struct health_table *
     /* A gain that falls shows a busy leader which is getting through its proxies' handshakes. */
     if (last.gain == 0 || next.gain < last.gain) {
         next.since_ns = t->now_ns;
+    }
+    bool is_guess = has_only_mute_followers(t);
+    if (t->led_term == 0) {
+        next.guesses += last.state == REACH_DUE;
+    } else if (!is_guess) {
+        next.guesses = 0;
+    } else if (t->leads_by_transfer && t->hears_proxy) {
+        /* The followers did no better, so the fault is probably between all hosts. */
+        is_successor = t->now_ns - next.since_ns < next.guesses * GUESS_DELAY_NS;
     }
     if (next.gain == 0) {
         next.state = REACH_NO_GAIN;

@@ -41,6 +41,7 @@ struct reach_rule {
         REACH_DUE,
     } state;
     uint32_t gain;     /* the highest of any member */
+    uint32_t guesses;  /* transfers to older followers that could not report, in a row */
     uint64_t since_ns; /* it has been positive, and has not fallen, since then */
 };
 

@@ -405,7 +405,8 @@ struct replica_status {
     uint64_t snapshot_index;
     struct replica_mark appended;
     bool installing;
-    size_t peer_count; /* this member included */
+    bool leads_by_transfer; /* its last election began with a leader's TimeoutNow */
+    size_t peer_count;      /* this member included */
     struct replica_peer_status peers[CB_CLUSTER_NODES_MAX];
     struct replica_counters counters;
 };
