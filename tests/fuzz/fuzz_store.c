@@ -119,7 +119,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     request_all(ahead);
     store_ahead_destroy(ahead);
     store_env_end_read(env, txn);
-    if (store_free_check(fd, env->page_size, MAP_SIZE, "db", NULL, &err) == STORE_OK &&
+    if (store_free_check(fd, env->page_size, MAP_SIZE, "db", &err) == STORE_OK &&
         store_env_scan(env, on_record, &count, NULL, &err) == STORE_OK) {
         CB_ASSERT(count == RECORDS);
         CB_ASSERT(store_env_read_many(env, keys, RECORDS, on_value, NULL, &err) == STORE_OK);

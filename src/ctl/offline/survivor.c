@@ -164,7 +164,7 @@ bool survivor_open_to_read(struct survivor *s, const char *dir, struct cb_buf *e
     if (!check_directory(dir, error)) {
         return false;
     }
-    datadir_open_to_walk(&s->dir, dir);
+    datadir_open(&s->dir, dir, "", NULL, NULL);
     store_durable(s->dir.store, &meta);
     bool needs_machine = meta.index == 0; /* a stream cannot start without records */
     return read_log(s, note_entry, &needs_machine, error) &&

@@ -57,8 +57,8 @@ bool datadir_is_unfinished(const char *path)
     return access(marker, F_OK) == 0;
 }
 
-static void
-open_with(struct datadir *d, const char *path, const char *name, struct store_lmdb_options options)
+void datadir_open(
+    struct datadir *d, const char *path, const char *name, void (*notify)(void *data), void *data)
 {
     char dir[PATH_MAX];
     struct store_error err;
@@ -70,21 +70,14 @@ open_with(struct datadir *d, const char *path, const char *name, struct store_lm
     }
     datadir_path(path, "state", dir);
     find_owner(d, dir, name);
-    options.dir = dir;
-    options.node = d->owner.node;
-    options.cluster = d->owner.cluster;
+    const struct store_lmdb_options options = {
+        .dir = dir,
+        .node = d->owner.node,
+        .cluster = d->owner.cluster,
+        .notify = notify,
+        .notify_data = data,
+    };
     check(store_lmdb_open(&options, &d->store, &err), &err);
-}
-
-void datadir_open(
-    struct datadir *d, const char *path, const char *name, void (*notify)(void *data), void *data)
-{
-    open_with(d, path, name, (struct store_lmdb_options){.notify = notify, .notify_data = data});
-}
-
-void datadir_open_to_walk(struct datadir *d, const char *path)
-{
-    open_with(d, path, "", (struct store_lmdb_options){.is_walk_only = true});
 }
 
 void datadir_close(struct datadir *d)

@@ -29,8 +29,6 @@ bool datadir_is_unfinished(const char *path);
  * another thread when something has become durable. */
 void datadir_open(
     struct datadir *d, const char *path, const char *name, void (*notify)(void *data), void *data);
-/* Opens it as datadir_open does, but with `is_walk_only` of store_lmdb_options. */
-void datadir_open_to_walk(struct datadir *d, const char *path);
 /* Waits for what is being committed. */
 void datadir_close(struct datadir *d);
 /* Durable on return. */

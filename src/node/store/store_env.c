@@ -298,10 +298,8 @@ static uint32_t size_of_roots(int fd)
 }
 
 /* What LMDB trusts and this must not: it also takes an empty file for a new database. */
-static enum store_result check_file(const struct store_env *e,
-                                    size_t map_size,
-                                    enum store_env_mode mode,
-                                    struct store_error *err)
+static enum store_result
+check_file(const struct store_env *e, size_t map_size, bool is_ours, struct store_error *err)
 {
     char file[4096];
     if (snprintf(file, sizeof(file), "%s/data.mdb", e->path) >= (int)sizeof(file)) {
@@ -319,9 +317,8 @@ static enum store_result check_file(const struct store_env *e,
         result = store_fail_errno(err, errno, file, "read it");
     } else if (page_size == 0) {
         result = store_fail(err, STORE_CORRUPT, "%s is no longer a database", file);
-    } else if (mode != STORE_ENV_FILLED) {
-        const char *skipped = mode == STORE_ENV_WALK_ONLY ? STORE_TABLE_RECORDS : NULL;
-        result = store_free_check(fd, page_size, map_size, file, skipped, err);
+    } else if (!is_ours) {
+        result = store_free_check(fd, page_size, map_size, file, err);
     }
     (void)close(fd); /* never written */
     return result;
@@ -372,14 +369,13 @@ enum store_result store_env_open(const char *path,
     struct store_env *e = cb_calloc(1, sizeof(*e));
     e->path = cb_strdup(path);
     e->map_size = map_size;
-    e->is_walk_only = mode == STORE_ENV_WALK_ONLY;
     e->locks.dir_fd = -1;
     atomic_init(&e->refs, 1);
     store_env_gate_init(e);
     bool exists = mode != STORE_ENV_NEW && mode != STORE_ENV_NEW_BULK;
     enum store_result result = check_library(path, err);
     if (result == STORE_OK && exists) {
-        result = check_file(e, map_size, mode, err);
+        result = check_file(e, map_size, mode == STORE_ENV_FILLED, err);
     }
     if (result == STORE_OK && has_locks(mode)) {
         result = store_locks_open(&e->locks, path, err);

@@ -39,11 +39,10 @@
 struct store_env;
 
 enum store_env_mode {
-    STORE_ENV_EXISTING,  /* every page of it is accounted for first (store_free.h) */
-    STORE_ENV_FILLED,    /* the same, which this process has just written: not looked at again */
-    STORE_ENV_UNLOCKED,  /* as EXISTING, without a lock table: only to see whether it is whole */
-    STORE_ENV_WALK_ONLY, /* see store_lmdb_options */
-    STORE_ENV_NEW,       /* whole at once: with an empty meta record */
+    STORE_ENV_EXISTING, /* every page of it is accounted for first (store_free.h) */
+    STORE_ENV_FILLED,   /* the same, which this process has just written: not looked at again */
+    STORE_ENV_UNLOCKED, /* as EXISTING, without a lock table: only to see whether it is whole */
+    STORE_ENV_NEW,      /* whole at once: with an empty meta record */
     /* Not whole until store_bulk.h has put the meta record. It is opened without LMDB's locks, so
      * that a transaction that writes is not bound to a thread: one at a time uses it, and whoever
      * is to read it opens it anew. */

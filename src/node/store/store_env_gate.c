@@ -170,7 +170,6 @@ bool store_env_trim(struct store_env *e)
 
 int store_env_begin(struct store_env *e, unsigned flags, MDB_txn **txn)
 {
-    CB_ASSERT(!e->is_walk_only || (flags & MDB_RDONLY) != 0);
     for (;;) {
         unsigned generation = store_env_enter(e);
         int rc = mdb_txn_begin(e->env, NULL, flags, txn);

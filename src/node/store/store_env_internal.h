@@ -22,7 +22,6 @@
 struct store_env {
     char *path;
     size_t map_size;
-    bool is_walk_only;
     struct store_locks locks;
     atomic_uint refs;
     /* These four stay as they are between store_env_enter and store_env_leave. */

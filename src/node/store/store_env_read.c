@@ -167,7 +167,6 @@ enum store_result store_env_read_many(struct store_env *e,
                                       struct store_error *err)
 {
     MDB_txn *txn;
-    CB_ASSERT(!e->is_walk_only);
     enum store_result result = store_env_begin_read(e, &txn, err);
     if (result != STORE_OK) {
         return result;

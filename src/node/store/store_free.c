@@ -24,7 +24,6 @@ enum tree {
 struct check {
     struct store_pages *p;
     struct store_error *err;
-    const char *skipped; /* the name of a table, or NULL */
     uint64_t root_page;
     uint64_t txn;
     uint64_t free_root;
@@ -214,8 +213,7 @@ check_value(struct check *c, uint64_t page, struct place at, const struct store_
         (!is_table || n->size == TABLE_SIZE)) {
         uint64_t root = is_table ? store_u64(n->data + TABLE_ROOT_AT) : STORE_PAGES_NONE;
         struct place below = {.tree = TREE_TABLE, .depth = at.depth + 1};
-        bool is_skipped = c->skipped != NULL && cb_span_eq(n->key, cb_span_str(c->skipped));
-        return root == STORE_PAGES_NONE || is_skipped ? STORE_OK : visit(c, root, below);
+        return root == STORE_PAGES_NONE ? STORE_OK : visit(c, root, below);
     }
     if (n->flags != NODE_BIG || is_table || n->room < NUMBER_SIZE) {
         return store_page_damaged(c->p, page, "has an impossible value", c->err);
@@ -328,19 +326,15 @@ static enum store_result check_pages(struct check *c, uint64_t pages_max)
     c->is_seen = cb_calloc(1, (size_t)(c->last_page / 8 + 1));
     enum store_result r = visit_root(c, c->names_root, TREE_NAMES);
     r = r == STORE_OK ? visit_root(c, c->free_root, TREE_FREE) : r;
-    r = r == STORE_OK && c->skipped == NULL ? check_all_seen(c) : r;
+    r = r == STORE_OK ? check_all_seen(c) : r;
     cb_free(c->is_seen);
     return r;
 }
 
-enum store_result store_free_check(int fd,
-                                   size_t page_size,
-                                   uint64_t size_max,
-                                   const char *name,
-                                   const char *skipped,
-                                   struct store_error *err)
+enum store_result store_free_check(
+    int fd, size_t page_size, uint64_t size_max, const char *name, struct store_error *err)
 {
-    struct check c = {.err = err, .skipped = skipped};
+    struct check c = {.err = err};
     struct stat st;
     bool is_found;
     if (fstat(fd, &st) != 0) {

@@ -25,13 +25,8 @@
 #include "node/store/store_result.h"
 
 /* The newest state in the file that `fd` has open; `name` is for sentences. No page is behind
- * `size_max` or the end of the file, whichever is more. Unless `skipped` is NULL, the table of that
- * name is not read, and the result does not make it safe to write or to look up its keys. */
-CB_MUST_USE enum store_result store_free_check(int fd,
-                                               size_t page_size,
-                                               uint64_t size_max,
-                                               const char *name,
-                                               const char *skipped,
-                                               struct store_error *err);
+ * `size_max` or the end of the file, whichever is more. */
+CB_MUST_USE enum store_result store_free_check(
+    int fd, size_t page_size, uint64_t size_max, const char *name, struct store_error *err);
 
 #endif

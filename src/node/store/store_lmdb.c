@@ -231,8 +231,7 @@ open_database(struct lmdb_store *s, const struct store_lmdb_options *o, struct s
         return result;
     }
     char *path = store_dir_join(&s->dir, STORE_DB);
-    enum store_env_mode mode = o->is_walk_only ? STORE_ENV_WALK_ONLY : STORE_ENV_EXISTING;
-    result = store_env_open(path, s->map_size, mode, &s->env, err);
+    result = store_env_open(path, s->map_size, STORE_ENV_EXISTING, &s->env, err);
     cb_free(path);
     result = result == STORE_OK ? store_env_meta(s->env, &s->durable, err) : result;
     if (result == STORE_OK) {

@@ -27,9 +27,6 @@ struct store_lmdb_options {
      * larger than any disk, and the disk is what gets full. Where that much address space is not
      * to be had, half of it is tried, and so on down to 1 GiB. */
     size_t map_size;
-    /* Saves the pass that checks the records' pages, which only writes and store_read_many need.
-     * Both are then forbidden. A load or a copy verifies the records itself. */
-    bool is_walk_only;
     /* Called on the writer's thread after each durable commit: wake the loop, which asks
      * store_durable. May be NULL. */
     void (*notify)(void *data);

@@ -1,5 +1,5 @@
 /* An import keeps a small index of the binlog and one batch of jobs in memory, and the directory
- * that it writes has every job. A backup of that directory needs only one walk. A listing of a
+ * that it writes has every job. A backup of that directory holds no jobs. A listing of a
  * backup keeps no bodies. The address sanitizer hides the allocator's figures. */
 #include "unit/ctl/archive/sample.h"
 
@@ -29,15 +29,6 @@ static size_t heap_bytes(void)
 {
     struct mallinfo2 info = mallinfo2();
     return info.uordblks + info.hblkhd;
-}
-
-/* Counts read calls, as the check of the pages makes them, but no access to LMDB's map. */
-static size_t bytes_read(void)
-{
-    size_t bytes;
-    FILE *f = fopen("/proc/self/io", "re");
-    assert_true(f != NULL && fscanf(f, "rchar: %zu", &bytes) == 1 && fclose(f) == 0);
-    return bytes;
 }
 
 static struct archive_job job_of(uint64_t id)
@@ -138,21 +129,17 @@ static void seeding_frees_stored_jobs(void **state)
 
     struct survivor s;
     struct archive_sink expect = {.begin = expect_pause, .job = expect_job};
-    size_t before = bytes_read();
     size_t heap = heap_bytes();
     assert_true(survivor_open(&s, path, &error)); /* it verifies the digest */
     assert_true(survivor_read(&s, 0, &expect, &error));
     assert_int_equal(n_seen, JOBS);
     size_t loaded = cb_excess(heap_bytes(), heap);
     survivor_close(&s);
-    size_t checked = bytes_read() - before;
 
     n_seen = 0;
-    before = bytes_read();
     heap = heap_bytes();
     assert_true(survivor_open_to_read(&s, path, &error) && survivor_read(&s, 0, &expect, &error));
     assert_int_equal(n_seen, JOBS);
-    assert_in_range(bytes_read() - before, 0, checked / 2);
     assert_in_range(cb_excess(heap_bytes(), heap), 0, loaded / 4);
     survivor_close(&s);
     cb_buf_fini(&set);

@@ -137,9 +137,6 @@ static void the_check_at_a_start_gets_the_leaves(CB_UNUSED void **state)
     size_t live = live_pages();
     rig_reopen(&rig);
     assert_in_range(take_requested(), live - 20, live + 20);
-    rig.options.is_walk_only = true;
-    rig_reopen(&rig);
-    assert_in_range(take_requested(), 0, 20);
 }
 
 static void use_everything(struct store_ahead *a)

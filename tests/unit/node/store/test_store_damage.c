@@ -187,12 +187,6 @@ static enum outcome copy_damaged(struct rig *r, const struct image *img)
     return is_last ? SAME_STATE : is_before ? STATE_BEFORE : WRONG;
 }
 
-static enum outcome walk_unchecked(struct rig *r, const struct image *img)
-{
-    r->options.is_walk_only = true;
-    return copy_damaged(r, img);
-}
-
 static enum outcome commit_damaged(struct rig *r, const struct image *img)
 {
     struct cb_buf found = CB_BUF_NULL;
@@ -235,8 +229,7 @@ static enum outcome run_attempt(struct rig *r, const struct image *img, attempt_
 static enum outcome run_damaged(struct rig *r, const struct image *img)
 {
     static unsigned turns;
-    static const attempt_fn attempts[] = {load_damaged, copy_damaged, walk_unchecked,
-                                          commit_damaged};
+    static const attempt_fn attempts[] = {load_damaged, copy_damaged, commit_damaged};
     return run_attempt(r, img, attempts[turns++ % (sizeof(attempts) / sizeof(attempts[0]))]);
 }
 

@@ -51,7 +51,7 @@ static void assert_honest(const char *path)
     struct store_error err;
     int fd = open(path, O_RDONLY);
     assert_true(fd >= 0);
-    if (store_free_check(fd, PAGE, MAP_SIZE, path, NULL, &err) != STORE_OK) {
+    if (store_free_check(fd, PAGE, MAP_SIZE, path, &err) != STORE_OK) {
         fail_msg("%s", err.text);
     }
     assert_int_equal(close(fd), 0);
@@ -245,7 +245,7 @@ static bool is_found(int fd, const struct map *m, size_t at, unsigned bit, const
     struct store_error err = {.text = ""};
     uint8_t changed = (uint8_t)(m->bytes[at] ^ 1u << bit);
     assert_int_equal(pwrite(fd, &changed, 1, (off_t)at), 1);
-    enum store_result result = store_free_check(fd, PAGE, MAP_SIZE, path, NULL, &err);
+    enum store_result result = store_free_check(fd, PAGE, MAP_SIZE, path, &err);
     assert_int_equal(pwrite(fd, m->bytes + at, 1, (off_t)at), 1);
     assert_true(result == STORE_OK || (result == STORE_CORRUPT && strstr(err.text, path) != NULL));
     return result != STORE_OK;
