@@ -71,8 +71,10 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
 static bool on_job(struct archive_sink *s, const struct archive_job *job)
 {
     struct writer *w = CB_CONTAINER(s, struct writer, sink);
+    struct archive_job counted = *job;
+    archive_job_uncount_edits(&counted);
     cb_buf_clear(&w->record);
-    binlog_record_encode(job, &w->record);
+    binlog_record_encode(&counted, &w->record);
     return emit(w, cb_buf_span(&w->record));
 }
 

@@ -75,9 +75,9 @@ void machine_put_extras(struct cb_buf *out, struct cb_extras extras)
     extras.open_runs = 0;
     extras.version = extras.matches = 0; /* they count the source's puts */
     extras.editable_from = 0;            /* no reservation outlasts a restore */
-    if (extras.failure != 0) {
-        extras.has_run = 0; /* it is implied, and would need a later format */
-    }
+    /* A restored job with reset counts can be edited again. Otherwise one redrive would keep
+     * earlier releases from reading the backup. */
+    extras.has_run = 0;
     /* These only inform, and would keep earlier releases from reading the backup. */
     extras.cause = extras.has_error = 0;
     extras.cause_age_ns = 0;

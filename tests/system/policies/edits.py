@@ -10,11 +10,11 @@ import pathlib
 import read_backup
 from cbtest import releases, testing
 from cbtest.cluster import PATIENCE_S, Cluster
-from cbtest.testing import equal, until
+from cbtest.testing import check, equal, until
 
 STORED = pathlib.Path(__file__).with_name("format-7.backup")
 LONGEST = 2**32 - 1
-EDITED, REDRIVEN = 1, 2
+EDITED, RETRIED = 1, 2
 
 
 def set_policy(c, *keys):
@@ -82,17 +82,16 @@ def check_rights(c):
     equal(retrying(c), [], "the retrying jobs after a restore")
     with c.client() as client:
         equal(stats(client, EDITED, "state", "reserves", "releases"), ["delayed", 1, 1], "the edited job")
-        for job in EDITED, REDRIVEN:
+        for job in EDITED, RETRIED:
             client.release(client.reserve_job(job)[0], pri=1)
-        equal([stats(client, job, "tube") for job in (EDITED, REDRIVEN)], [["default"], ["failed"]], "the tubes")
+        equal([stats(client, job, "tube") for job in (EDITED, RETRIED)], [["default"], ["failed"]], "the tubes")
 
 
 def a_backup_holds_the_right(options):
     with Cluster(options, "edits", nodes=1) as c, c.client() as client:
-        set_policy(c, "max-attempts=1")
         client.release(client.reserve_job(client.put(b"edited", delay=3600))[0], delay=LONGEST)
-        client.release(client.reserve_job(client.put(b"redriven"))[0])
-        c.tool("redrive", "failed", c.via_nodes)
+        client.release(client.reserve_job(client.put(b"retried"))[0])
+        set_policy(c, "max-attempts=1")
         backup, plain = STORED if options.make else c.dir / "backup", c.dir / "plain"
         c.tool("backup", backup, "--overwrite", c.via_nodes)
         c.tool("backup", plain, "--no-policies", c.via_nodes)
@@ -101,10 +100,23 @@ def a_backup_holds_the_right(options):
             with path.open("rb") as file:
                 equal([job["releases"] for job in read_backup.records(file) if job.get("id") == EDITED], [count],
                       f"the releases in {path.name}")
+        c.tool("export", c.dir / "binlog", c.via_nodes)
+        with Cluster(options, "edits-imported", nodes=1) as imported:
+            imported.tool("import", c.dir / "binlog", imported.via_nodes)
+            equal(retrying(imported), [], "the retrying jobs after an import")
         seeded = Cluster(options, "edits-seeded", nodes=1)
         c.tool("restore", backup, "--data-dir", seeded.dir / "n1", "--as", seeded.members("n1"))
     with seeded:
         check_rights(seeded)
+
+
+def a_redrive_needs_no_newer_format(options):
+    with Cluster(options, "redriven", nodes=1) as c, c.client() as client:
+        set_policy(c, "max-attempts=1")
+        client.release(client.reserve_job(client.put(b"redriven"))[0])
+        c.tool("redrive", "failed", c.via_nodes)
+        c.tool("backup", c.dir / "backup", c.via_nodes)
+        check((c.dir / "backup").read_bytes()[8] < 7, "0.7.0 cannot read the backup")
 
 
 def the_stored_backup_restores(options):
@@ -127,5 +139,5 @@ if __name__ == "__main__":
     p = testing.parser(__doc__)
     p.add_argument("--make", action="store_true")
     testing.main([it_spans_a_failover_and_a_restart, a_worker_by_id_uses_up_the_attempts,
-                  work_dead_letters_after_a_lost_connection, a_backup_holds_the_right, the_stored_backup_restores,
-                  an_older_cluster_gets_the_job_as_if_it_were_new], testing.parse(p))
+                  work_dead_letters_after_a_lost_connection, a_backup_holds_the_right, a_redrive_needs_no_newer_format,
+                  the_stored_backup_restores, an_older_cluster_gets_the_job_as_if_it_were_new], testing.parse(p))

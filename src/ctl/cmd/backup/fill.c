@@ -75,7 +75,7 @@ static void append_extras(struct fill *f, struct archive_job *job)
     }
     if (f->config.drops_edits) {
         archive_job_uncount_edits(job);
-        x.edits = x.has_run = 0;
+        x.edits = 0;
     }
     cb_extras_put(&f->bytes, &x, UINT32_MAX);
     job->extras.len = cb_buf_len(&f->bytes) - before;
