@@ -146,7 +146,7 @@ static bool is_behind(const struct wire_tube_row *t)
            (t->reserved == 0 && diagnosis_idle_ms(t) >= DIAGNOSIS_LONG_WAIT_MS);
 }
 
-/* A run that only sets its job aside may be no failure, so it counts only if no job finishes. */
+/* A run that only sets its job aside may be no failure, so only a series of them counts. */
 static bool is_failing(const struct wire_tube_row *t)
 {
     const struct wire_tube_flow *f = &t->flow;

@@ -33,7 +33,7 @@ struct jsm_activity_view {
     uint64_t total_runs, total_failures; /* since this member began to measure the tube */
     struct jsm_minute_view {
         uint32_t runs, failures, postponed, expired;
-        uint32_t set_aside; /* failures by a bury or a delayed release, without an error text */
+        uint32_t set_aside; /* failures by a bury or of a repeated job, without an error text */
         uint32_t max_pri;   /* of those runs */
         uint32_t earlier_s, earlier_ready, earlier_level;
     } minute;

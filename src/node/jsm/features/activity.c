@@ -359,8 +359,10 @@ void jsm_activity_job_returns(const struct jsm_job *j, uint32_t cause)
     struct jsm_activity *a = j->tube->activity;
     if (has_failed) {
         uint32_t now_s = (uint32_t)(j->tube->machine->now_ns / CB_NS_PER_S);
-        /* Workers also repeat a job this way, or bury it while they work. */
-        bool is_set_aside = cause == CB_CAUSE_BURY || (cause == CB_FAILURE_RELEASE && j->delay > 0);
+        /* Workers also bury a job while they work, or repeat it for ever by delayed releases. */
+        bool repeats =
+            cause == CB_FAILURE_RELEASE && j->delay > 0 && jsm_runs_of(j) >= JSM_LOOP_RESERVES;
+        bool is_set_aside = cause == CB_CAUSE_BURY || repeats;
         current_slice(j->tube)->set_aside += is_set_aside && !jsm_activity_has_error(j);
         const struct jsm_minute_view minute = view_minute(a, now_s);
         jsm_progress_run_fails(j, cause,

@@ -350,14 +350,14 @@ static void a_short_closure_does_not_hide_a_starved_group(CB_UNUSED void **unuse
     jsm_script_destroy(s);
 }
 
-static void a_run_that_sets_its_job_aside_fails_only_if_none_finishes(CB_UNUSED void **unused)
+static void a_bury_shows_a_failing_tube_only_if_no_job_finishes(CB_UNUSED void **unused)
 {
     const struct {
         const char *command, *arguments;
         bool others_finish, is_failing;
     } cases[] = {
-        {"release", "9 600", true, false}, {"bury", "9", true, false},
-        {"release", "9 0", true, true},    {"release", "9 600", false, true},
+        {"release", "9 600", true, true}, {"bury", "9", true, false},
+        {"release", "9 0", true, true},   {"release", "9 600", false, true},
         {"bury", "9", false, true},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -369,6 +369,17 @@ static void a_run_that_sets_its_job_aside_fails_only_if_none_finishes(CB_UNUSED 
         assert_int_equal(diagnose(row_after(s, 0)).symptom == SYMPTOM_FAILING, cases[i].is_failing);
         jsm_script_destroy(s);
     }
+}
+
+static void a_job_that_repeats_itself_is_no_failing_tube(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    jsm_script_run(s, PUT "tick");
+    for (unsigned i = 0; i < 100; i++) {
+        jsm_script_run(s, "c2> reserve; c2> release 1 0 1; +1; tick");
+        EXPECT(s, 0, NONE, NONE);
+    }
+    jsm_script_destroy(s);
 }
 
 static void rare_failures_count_until_a_job_finishes(CB_UNUSED void **unused)
@@ -485,7 +496,8 @@ int main(void)
         cmocka_unit_test(a_worker_that_watches_many_tubes_excuses_them),
         cmocka_unit_test(a_closed_group_is_no_backlog_and_hides_none),
         cmocka_unit_test(a_short_closure_does_not_hide_a_starved_group),
-        cmocka_unit_test(a_run_that_sets_its_job_aside_fails_only_if_none_finishes),
+        cmocka_unit_test(a_bury_shows_a_failing_tube_only_if_no_job_finishes),
+        cmocka_unit_test(a_job_that_repeats_itself_is_no_failing_tube),
         cmocka_unit_test(rare_failures_count_until_a_job_finishes),
         cmocka_unit_test(a_postponed_run_has_neither_finished_nor_failed),
         cmocka_unit_test(expiry_is_trouble_only_in_the_tube_that_has_lost_the_jobs),
