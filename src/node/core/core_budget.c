@@ -63,9 +63,13 @@ struct jsm_memory core_state_memory(const struct core *c)
     return state;
 }
 
-/* A full cluster can exceed its budget by a third, and must still be able to replace a member. */
+/* A full cluster can exceed its budget by a third or more, and must still be able to replace a
+ * member. One that is no smaller than this member can hold the state too. */
 bool core_state_fits(const struct core *c, struct budget_member member)
 {
+    if (member.limit >= c->memory.jobs && (!member.keeps_bodies || c->memory.body_cache == 0)) {
+        return true;
+    }
     struct jsm_memory loaded = core_state_memory(c);
     loaded.jobs -= loaded.reusable;
     loaded.reusable = loaded.split_groups = 0;

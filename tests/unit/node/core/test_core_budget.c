@@ -1,6 +1,8 @@
 /* Proves that the memory budget follows a changed limit, and which members the state fits. */
 #include "unit/node/core/core_rig.h"
 
+#include "common/base/cb_math.h"
+
 static struct core_rig rig;
 
 static void the_budget_follows_the_limit(void **state)
@@ -27,6 +29,9 @@ static void a_full_state_fits_an_equal_member_but_not_a_smaller_one(void **state
     assert_true(core_state_fits(rig.core, (struct budget_member){.limit = used / 10 * 9}));
     assert_false(core_state_fits(rig.core, (struct budget_member){.limit = used / 2}));
     assert_true(core_state_fits(rig.core, (struct budget_member){0})); /* an older release */
+    core_set_memory_limit(rig.core, 1);
+    const struct budget_member equal = {.limit = cb_max(core_memory_budget(rig.core)->jobs, 1)};
+    assert_true(equal.limit < used / 2 && core_state_fits(rig.core, equal));
     core_rig_fini(&rig);
 }
 
