@@ -134,8 +134,12 @@ void ctl_installed_renew(void)
 {
     struct cb_buf text = CB_BUF_NULL;
     struct cb_buf error = CB_BUF_NULL;
-    if (rpc_tls() != NULL && read_file_or_directory(used_path.text, &text, &error) &&
-        cb_buf_len(&text) > 0 && !cb_span_eq(cb_buf_span(&text), cb_buf_span(&identity_text)) &&
+    struct stat st;
+    if (rpc_tls() == NULL || (stat(used_path.text, &st) == 0 && S_ISFIFO(st.st_mode))) {
+        return; /* a second read of a pipe could block */
+    }
+    if (read_file_or_directory(used_path.text, &text, &error) && cb_buf_len(&text) > 0 &&
+        !cb_span_eq(cb_buf_span(&text), cb_buf_span(&identity_text)) &&
         open_or_reload(cb_buf_span(&text), &error)) {
         cb_buf_fini(&identity_text);
         identity_text = cb_buf_take(&text);

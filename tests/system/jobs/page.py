@@ -77,8 +77,9 @@ def looking(page, _client):
 
 
 def check_fits(page):
-    check(page.value("[...document.querySelectorAll('html, nav, section, dialog')]"
-                     ".every(e => e.scrollWidth <= e.clientWidth)"), "too wide")
+    equal(page.value("[...document.querySelectorAll('html, nav, section, dialog')]"
+                     ".filter(e => e.scrollWidth > e.clientWidth).map(e => [e.id, e.scrollWidth, e.clientWidth])"),
+          [], "the elements that are too wide")
 
 
 def on_a_dark_phone(page, _client):

@@ -31,6 +31,9 @@ RECORD_POSTS = """
       }
       return reply;
     };"""
+# On a phone, the second half of a double tap can land on the prompt's button.
+SECOND_CLICK = """document.getElementById("yes").dispatchEvent(
+    new MouseEvent("click", { detail: 2, bubbles: true, cancelable: true }))"""
 
 
 def headers(user):
@@ -126,6 +129,7 @@ def nothing_without_agreement(s):
     s.open("alice")
     for button in "run", "pause":
         s.page.find(f"{ROW} [value={button}]").click()
+        s.page.execute_script(SECOND_CLICK)
         s.page.find("#question [autofocus]").click()
     s.press("run")
     equal((s.replies(), s.state()), ([200], (1, False)), "the replies, the jobs and the pause")

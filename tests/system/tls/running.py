@@ -93,6 +93,9 @@ def a_persons_bundle_and_the_ca(options):
         check("renew admin" in fixes()["identity_expires"], "doctor does not name the person")
         with c.tool.using(c.via_nodes).dashboard() as url:
             check("admin" in dashboard.call(url, "GET", "overview")["cluster"]["expiry"], "the page does not warn")
+            renew("admin")
+            until("the page uses the renewed bundle", SOON_S, every=0.5,
+                  condition=lambda: "admin" not in dashboard.call(url, "GET", "overview")["cluster"]["expiry"])
 
 
 def a_follower_without_a_proxy(options):

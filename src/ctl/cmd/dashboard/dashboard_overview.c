@@ -197,9 +197,7 @@ static void record(struct dashboard_overview *o)
 /* A failure is reused too. Otherwise each waiting page would add a timeout to the others' wait. */
 static void refresh(struct dashboard_overview *o)
 {
-    if (o->is_shared) {
-        ctl_installed_renew();
-    }
+    ctl_installed_renew();
     uint64_t began_ns = now_ns();
     uint64_t took_before_ns = o->took_ns;
     bool ok = read_cluster(o);

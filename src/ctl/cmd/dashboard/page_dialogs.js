@@ -6,6 +6,17 @@ import { refresh, view } from "./page_state.js";
 const TOAST_MS = 8000;
 
 let toastTimer;
+let firstTarget;
+
+// The first click of a double click can open or close a dialog. The second must not press what is then under it.
+addEventListener("click", (event) => {
+  const target = event.target.closest?.("button, a");
+  if (event.detail <= 1) firstTarget = target;
+  else if (target && target !== firstTarget) {
+    event.preventDefault();
+    event.stopPropagation();
+  }
+}, { capture: true });
 
 // Makes a handler of `work`, which returns the sentence to show, if any.
 export function action(work) {

@@ -71,7 +71,7 @@ async function searchUnfinished() {
     found.jobs.slice(0, UNFINISHED_SHOWN).forEach((job) => jobs.set(job.id, job));
     notes.push(...found.notes);
   }
-  const none = `No unfinished job matches.${view.grep && " Errors are searched only in failed, retrying and finished jobs."}`;
+  const none = `No unfinished job matches.${view.grep && " Errors are searched only in failed, retrying and finished jobs."}${view.schedule && " A schedule's jobs are found only in a tube with the policy keep."}`;
   if (isNarrowed() && !jobs.size && !notes.length) notes.push({ text: none, tone: "quiet" });
   drawUnfinished([...jobs.values()], notes);
 }
