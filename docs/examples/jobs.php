@@ -30,6 +30,7 @@ pcntl_signal(SIGTERM, fn () => exit);
 $queue->watchOnly('emails');
 while (true) {
     // A signal would abort pheanstalk's read, so SIGTERM gets through only here, between two jobs.
+    // Child processes inherit the block; stop those with SIGKILL.
     pcntl_sigprocmask(SIG_UNBLOCK, [SIGTERM]);
     pcntl_sigprocmask(SIG_BLOCK, [SIGTERM]);
     $job = $queue->reserveWithTimeout(2); // so that an idle worker notices SIGTERM

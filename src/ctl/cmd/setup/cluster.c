@@ -143,7 +143,8 @@ static enum cli_exit run_renew(struct cli *cli)
             return CLI_FAILED;
         }
     }
-    puts("\nInstall each bundle on its host, in any order. No restart is needed.");
+    puts("\nInstall each bundle on its host, in any order. No restart is needed.\n"
+         "These bundles only join a cluster; they cannot start a new one.");
     warn_if_shortened(a);
     return CLI_DONE;
 }
