@@ -102,6 +102,13 @@ def age(c, order, jobs):
         yield "drain", (written_bytes(c) - before) / done
 
 
+def drop_cache(data):
+    """Pages that another process has read are charged to its cgroup, and would spare the node its reads."""
+    with (data / "state/db/data.mdb").open("rb") as database:
+        os.fdatasync(database.fileno())
+        os.posix_fadvise(database.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def walk(c, live_bytes):
     def transfer():
         c.add_node("n2")
@@ -171,6 +178,7 @@ def measure(options, build, order):
         say(f"the pages in use take {live_bytes // MIB} MiB, and the cgroup has {mib} MiB")
         c.signal("n1", signal.SIGSTOP)
         copy_disk(c.data["n1"], c.dir / "aged")
+        drop_cache(c.data["n1"])
         c.signal("n1", signal.SIGCONT)
         yield from walk(c, live_bytes)
         c.kill(*c.process)

@@ -27,7 +27,7 @@ RECORD_POSTS = """
       if (how.method === "POST") {
         const post = { url };
         window.posts.push(post);
-        reply.then((response) => (post.status = response.status));
+        reply.then((response) => (post.status = response.status), (error) => (post.status = String(error)));
       }
       return reply;
     };"""
