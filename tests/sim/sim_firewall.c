@@ -33,7 +33,7 @@ struct sim_firewall {
     uint64_t served_ns;  /* when a leader last served */
     uint64_t leader, term;
     struct {
-        uint64_t term, successor, ns;
+        uint64_t term, leader, successor, ns;
     } moved; /* the last transfer for proxies */
     unsigned events_left;
     uint64_t event_ns;    /* of the next event, or of the end */
@@ -180,6 +180,7 @@ void sim_firewall_check_transfer(struct sim_node *from, const struct sim_node *t
     s->counters.transfers_for_proxies++;
     /* An old member does not report its transfer over the Raft link. */
     f->moved.successor = from->is_old ? 0 : to->id;
+    f->moved.leader = from->id;
     f->moved.term = f->term;
     f->moved.ns = sim_now(s);
 }
@@ -286,6 +287,17 @@ static void enclose_followers(struct sim *s, const struct sim_node *leader)
     }
 }
 
+/* Every other proxy reaches only the leader, and the rest only the followers. A transfer then has
+ * both a gain and a loss, which random rules seldom cause. */
+static void divide_proxies(struct sim *s, const struct sim_node *leader)
+{
+    uint32_t own = 1U << leader->id;
+    sim_trace(s, "the proxies are divided between the leader and the followers");
+    for (const struct sim_proxy *p = s->proxies; p < s->proxies + s->options.proxies; p++) {
+        s->firewall->blocked[host_of(p)] |= p->number % 2 == 0 ? all_members(s) & ~own : own;
+    }
+}
+
 /* The first proxies are on the members' hosts, the others elsewhere. */
 static void place_proxies(struct sim *s)
 {
@@ -366,6 +378,24 @@ static void on_shortage_end(void *arg)
     set_shortage(arg, false);
 }
 
+/* The fault moves to the present leader, or to all members but the one that has handed over. */
+static void move_fault(struct sim *s, const struct sim_node *leader)
+{
+    struct sim_firewall *f = s->firewall;
+    memset(f->blocked, 0, sizeof f->blocked);
+    memset(f->kept, 0, sizeof f->kept);
+    if (f->moved.leader == 0 || sim_one_in(s, 3)) {
+        block_hosts(s, 1U << leader->id);
+        return;
+    }
+    for (unsigned host = 1; host < HOSTS; host++) {
+        f->blocked[host] = all_members(s) & ~(1U << f->moved.leader);
+    }
+    f->blocked[f->moved.leader] = 0; /* or the leader would hand over as one that nobody reaches */
+    /* Half of these faults outlast the successor's wait. */
+    f->events_left *= sim_one_in(s, 2);
+}
+
 static void make_event(struct sim *s, struct sim_node *leader)
 {
     struct sim_firewall *f = s->firewall;
@@ -381,10 +411,8 @@ static void make_event(struct sim *s, struct sim_node *leader)
         fake_at(&leader->fake->process, sim_now(s),
                 kind == 1 ? on_graceful_stop : on_forced_transfer, sim_drop_nothing, leader);
         break;
-    case 3: /* the fault moves to the present leader */
-        memset(f->blocked, 0, sizeof f->blocked);
-        memset(f->kept, 0, sizeof f->kept);
-        block_hosts(s, 1U << leader->id);
+    case 3:
+        move_fault(s, leader);
         break;
     case 4:
         restart_proxy(sim_fault_any_proxy(s));
@@ -437,7 +465,7 @@ static void on_poll(void *arg)
     } else if (sim_now(s) >= f->served_ns + PROGRESS_NS) {
         sim_fail(s, "P17", "no member serves behind the firewall");
     }
-    bool is_due = sim_now(s) >= progress_due_ns(f);
+    bool is_due = leader != NULL && sim_now(s) >= progress_due_ns(f);
     if (is_due) {
         check_progress(s);
     }
@@ -445,7 +473,7 @@ static void on_poll(void *arg)
     if (leader != NULL && sim_now(s) >= f->event_ns && f->events_left > 0) {
         f->events_left--;
         make_event(s, leader);
-    } else if (leader != NULL && sim_now(s) >= f->event_ns && is_due) {
+    } else if (sim_now(s) >= f->event_ns && is_due) {
         end(s);
         return;
     }
@@ -464,6 +492,8 @@ void sim_firewall_begin(struct sim *s)
     }
     if (s->options.seed % 16 == 3 && sim_leader(s) != NULL) {
         enclose_followers(s, sim_leader(s));
+    } else if (s->options.seed % 16 == 11 && sim_leader(s) != NULL) {
+        divide_proxies(s, sim_leader(s));
     } else {
         for (uint64_t rules = sim_one_in(s, 3) ? 2 : 1; rules > 0; rules--) {
             add_rule(s);
