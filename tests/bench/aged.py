@@ -9,6 +9,7 @@ figures count only the time with a read in flight. The exit status is 1 if this 
 """
 
 import contextlib
+import ctypes
 import itertools
 import os
 import pathlib
@@ -16,6 +17,7 @@ import random
 import shutil
 import signal
 import struct
+import subprocess
 import sys
 import time
 
@@ -40,6 +42,7 @@ GOALS = {
     "kick": ("bytes written for a kicked job", 2000),
 }
 SLOW_BYTES_PER_S = 125e6
+PROCESS_MADVISE, PAGEOUT = 440, 21
 QUIET_S = 3  # a change can wait 2 s for its commit
 
 
@@ -102,10 +105,17 @@ def age(c, order, jobs):
         yield "drain", (written_bytes(c) - before) / done
 
 
-def drop_cache(data):
-    """Pages that another process has read are charged to its cgroup, and would spare the node its reads."""
-    with (data / "state/db/data.mdb").open("rb") as database:
+def drop_cache(c):
+    """Takes the database out of the page cache. That needs Linux 5.10 for the pages in the node's map."""
+    path, pid = c.data["n1"] / "state/db/data.mdb", c.process["n1"].pid
+    with path.open("rb") as database, open(os.pidfd_open(pid), "rb", buffering=0) as process:
         os.fdatasync(database.fileno())
+        for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines():
+            if line.endswith(path.name):
+                low, high = (int(n, 16) for n in line.split()[0].split("-"))
+                span = (ctypes.c_size_t * 2)(low, min(high - low, path.stat().st_size))
+                done = ctypes.CDLL(None).syscall(PROCESS_MADVISE, process.fileno(), span, ctypes.c_size_t(1), PAGEOUT, 0)
+                check(done >= 0, "process_madvise failed")
         os.posix_fadvise(database.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
@@ -143,6 +153,7 @@ def slow_disk(options, c):
         yield read
     finally:
         c.kill("n1")
+        subprocess.run(["umount", "--lazy", database], check=False)
         server.terminate()
         server.wait()
 
@@ -157,6 +168,7 @@ def read_slowly(options, c, live_bytes):
         yield "start", read_bytes / live_bytes
         yield "slow start", busy_s / (live_bytes / SLOW_BYTES_PER_S)
         c.start("p1")
+        drop_cache(c)  # the load has left the newest jobs there
         with c.client(timeout=HOUR_S) as client:
             done = work(client, 10, 200)
             yield "reserves", 1e3 * (counts()[1] - busy_s) / done
@@ -178,7 +190,7 @@ def measure(options, build, order):
         say(f"the pages in use take {live_bytes // MIB} MiB, and the cgroup has {mib} MiB")
         c.signal("n1", signal.SIGSTOP)
         copy_disk(c.data["n1"], c.dir / "aged")
-        drop_cache(c.data["n1"])
+        drop_cache(c)  # the copy's pages are charged to another cgroup, and would spare the node its reads
         c.signal("n1", signal.SIGCONT)
         yield from walk(c, live_bytes)
         c.kill(*c.process)

@@ -21,7 +21,6 @@
 
 #define LATENCY_NS CB_NS_PER_MS
 #define NS_PER_BYTE 8
-#define IN_FLIGHT_MAX 32
 
 static struct counts {
     uint64_t bytes;
@@ -88,8 +87,9 @@ static void *op_init(struct fuse_conn_info *connection, struct fuse_config *conf
     /* Only a lack of memory may take pages out of the cache. */
     config->kernel_cache = 1;
     connection->want &= ~(unsigned)FUSE_CAP_AUTO_INVAL_DATA;
-    connection->max_background = IN_FLIGHT_MAX;
-    connection->congestion_threshold = UINT16_MAX; /* above it, the kernel drops readahead */
+    /* Above these the kernel drops readahead, whereas a disk queues it. The number of threads
+     * limits the reads in flight. */
+    connection->max_background = connection->congestion_threshold = UINT16_MAX;
     return NULL;
 }
 
@@ -101,7 +101,7 @@ int main(int argc, char **argv)
                                                       .write = op_write,
                                                       .truncate = op_truncate};
     static char foreground[] = "-f";
-    static char threads[] = "-omax_threads=40,max_idle_threads=40";
+    static char threads[] = "-omax_threads=32,max_idle_threads=32";
     if (argc != 3) {
         fputs("usage: slow_reads FILE COUNTS\n", stderr);
         return 2;
