@@ -26,16 +26,29 @@ static uint64_t rank_of(struct diagnosis d)
 
 static uint64_t key_of(const struct wire_tube_row *t, enum ctl_tube_order order)
 {
-    return order == CTL_BY_AGE               ? t->oldest_ready_ms
-           : order == CTL_BY_BURIED          ? t->buried
-           : order == CTL_BY_FAILED          ? ctl_tube_failed(t)
-           : order == CTL_BY_FAILED_ANYWHERE ? ctl_tube_failed(t) + t->failed_elsewhere
-           : order == CTL_BY_RETRYING        ? t->retrying
-           : order == CTL_BY_TROUBLE         ? diagnose(t).concern == CONCERN_TROUBLE
-           : order == CTL_BY_CONCERN         ? rank_of(diagnose(t))
-           : order == CTL_BY_NAME            ? 0
-           : order == CTL_BY_RUNS            ? ctl_tube_per_hour(t, t->activity.runs)
-                                             : ctl_tube_jobs(t);
+    switch (order) {
+    case CTL_BY_NAME:
+        return 0;
+    case CTL_BY_JOBS:
+        return ctl_tube_jobs(t);
+    case CTL_BY_AGE:
+        return t->oldest_ready_ms;
+    case CTL_BY_BURIED:
+        return t->buried;
+    case CTL_BY_FAILED:
+        return ctl_tube_failed(t);
+    case CTL_BY_FAILED_ANYWHERE:
+        return ctl_tube_failed(t) + t->failed_elsewhere;
+    case CTL_BY_RETRYING:
+        return t->retrying;
+    case CTL_BY_RUNS:
+        return ctl_tube_per_hour(t, t->activity.runs);
+    case CTL_BY_TROUBLE:
+        return diagnose(t).concern == CONCERN_TROUBLE;
+    case CTL_BY_CONCERN:
+        return rank_of(diagnose(t));
+    }
+    CB_UNREACHABLE("order of tubes");
 }
 
 static int by_key(const void *a, const void *b, void *order)
