@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures what a flood costs everybody else, beside release 0.6.0. It needs root for cgroups.
+"""Measures what a flood costs everybody else. It needs root for cgroups.
 
-    tests/run tests/bench/flood.py [--other FOLDER | --alone] [--size MIB:JOBS]... [PART...]
+    tests/run tests/bench/flood.py [--commit COMMIT | --other FOLDER] [--size MIB:JOBS]... [PART...]
 
     bulk      each bulk operation on three nodes, while a follower restarts and a client uses another tube
     streams   a lone put beside producers that pipeline, also on beanstalkd and Valkey; syncs take 2 ms
@@ -23,12 +23,10 @@ import time
 import flood_streams
 import rounds
 import versus
-from cbtest import releases
 from cbtest.cluster import Cluster
 from cbtest.memory_group import MemoryGroup
 from cbtest.testing import check, equal, until
 
-OLD, NEW = "0.6.0", "this build"
 SIZES = [(256, 300_000), (1024, 1_500_000)]
 MIB = 1 << 20
 HOUR_S = 3600
@@ -146,7 +144,7 @@ def observe(c, job, operation):
             "killed" if was_killed else "caught up", c.status(c.leader())["term"] - term)
 
 
-def operations(c, jobs, kicks):
+def operations(c, jobs):
     """Prepares each operation, and yields its name and a function that runs it."""
     def wait_for(state, count):
         until(f"{count} {state} jobs", HOUR_S, every=0.2,
@@ -156,10 +154,9 @@ def operations(c, jobs, kicks):
         client.use("flood")
         tool(c, "policy", "set", "flood", "expire=24h")  # so that the kick restarts their time
         began = time.monotonic()
-        equal(fill(c, jobs, delay=lambda i: kicks * (HOUR_S + i * 7919 % HOUR_S)), jobs, "the accepted jobs")
+        equal(fill(c, jobs, delay=lambda i: HOUR_S + i * 7919 % HOUR_S), jobs, "the accepted jobs")
         fill_s = time.monotonic() - began
-        if kicks:
-            yield "kick", lambda: client.kick(jobs)
+        yield "kick", lambda: client.kick(jobs)
         worker.watch_only(["flood"])
         check(all(body for _, body in worker.pipelined([b"reserve-with-timeout 0"] * jobs)), "a job is missing")
         yield "close", lambda: (worker.close(), wait_for("ready", jobs))
@@ -180,7 +177,7 @@ def bulk(options, builds):
         with limited(options, builds[label], mib) as c, c.client() as client:
             client.use("delayed")
             job = client.put(b"x", ttr=HOUR_S)
-            for name, operation in operations(c, jobs, not options.no_kick):
+            for name, operation in operations(c, jobs):
                 rounds.row(mib, f"{jobs:,}", label, name, *observe(c, job, operation))
 
 
@@ -215,7 +212,7 @@ def cold(options, builds, jobs=150_000, drained=1500):
 
 def backup(options, builds, jobs=3_000_000):
     rounds.header("build", "peak MiB of backup", "s")
-    with limited(options, builds.get(OLD, options.bin), 4096, nodes=1) as c:  # both tools can read its state
+    with limited(options, builds.get(versus.OLD, options.bin), 4096, nodes=1) as c:  # both tools can read its state
         equal(fill(c, jobs, 100), jobs, "the accepted jobs")
         for label, c.bins["backup"] in builds.items():
             began = time.monotonic()
@@ -242,17 +239,13 @@ PARTS = {"bulk": bulk, "streams": flood_streams.compare, "cold": cold, "backup":
 
 def main():
     p = rounds.parser(__doc__)
-    p.add_argument("--other", type=pathlib.Path, help="the programs of 0.6.0 (default: build them from git)")
-    p.add_argument("--alone", action="store_true", help="leave out 0.6.0")
-    p.add_argument("--no-kick", action="store_true", help="0.6.0 does not survive the kick of the larger size")
+    versus.add_options(p)
     p.add_argument("--size", action="append", type=lambda text: tuple(map(int, text.split(":"))))
     p.set_defaults(rounds=3, seconds=2)
     options = rounds.parse(p)
     options.size = options.size or SIZES
     check(set(options.tests) <= set(PARTS), f"the parts are {', '.join(PARTS)}")
-    builds = {NEW: options.bin}
-    if not options.alone:
-        builds[OLD] = (options.other or versus.build(releases.SIXTH)).resolve()
+    builds = dict(reversed(versus.chosen_builds(options).items()))
     for part in options.tests or PARTS:
         PARTS[part](options, builds)
 
