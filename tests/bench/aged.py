@@ -5,7 +5,8 @@
 
 One node in a memory cgroup gets jobs of 1 KB with scattered delays, and a client kicks them. Workers then take half of
 the jobs, by 1,000 priorities or by groups of 100, and new jobs replace those. The slow disk is slow_reads.c; its
-figures count only the time with a read in flight. The exit status is 1 if this build misses a goal.
+figures count only the time with a read in flight. That of `clear` includes a compaction if the node begins one. The
+exit status is 1 if this build misses a goal.
 """
 
 import contextlib
@@ -153,7 +154,8 @@ def slow_disk(options, c):
         yield read
     finally:
         c.kill("n1")
-        subprocess.run(["umount", "--lazy", database], check=False)
+        for path in c.data["n1"].glob("state/*/data.mdb"):  # a compaction renames the folder
+            subprocess.run(["umount", "--lazy", "--quiet", path], check=False)
         server.terminate()
         server.wait()
 

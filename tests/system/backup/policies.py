@@ -36,7 +36,7 @@ def populate(c):
         for tube in "mail", "once", "reindex", "tube-to-corrupt":
             client.use(tube)
             ids.append(client.put(b"body"))
-        steps = [step % job for job in ids[:2] for step in (b"reserve-job %d", b"release %d 0 0")]
+        steps = [step % job for job in ids[:2] for step in (b"reserve-job %d", b"release %d 1000 0")]
         list(client.pipelined(steps))
     equal(state(c, ids[:2])[1],
           [["failed", "ready", 1, "release", "mail"], ["once", "buried", 1, "release", None]], "jobs")
