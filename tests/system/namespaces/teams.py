@@ -47,12 +47,12 @@ def the_same_files_serve_two_namespaces(options):
         shop("schedule", "set", "x" * 199, "--every", "1d", "--tube", "mail", "x", code=1)
 
         job = int(staging.text("schedule", "run", "nightly"))
-        client.release(client.reserve_job(job)[0])
+        client.release(client.reserve_job(job)[0], pri=1024)
         equal(client.stats_job(job)["tube"], "shop-staging/failed", "the dead letter's tube")
         equal([(j["tube"], j["origin"]) for j in staging.json("jobs", "--failed")["jobs"]], [("failed", "mail")],
               "failed")
         tool("policy", "set", "legacy", "max-attempts=1", "dead-letter=shop-staging/failed")
-        client.release(client.reserve_job(guest := int(tool.text("put", "legacy", "x")))[0])
+        client.release(client.reserve_job(guest := int(tool.text("put", "legacy", "x")))[0], pri=1024)
         check("operator" in staging("redrive", "failed").stderr, "no advice for a dead letter from outside")
         equal(client.stats_job(guest)["tube"], "shop-staging/failed", "the tube of that dead letter")
         equal(client.stats_job(job)["tube"], "shop-staging/mail", "the tube after the redrive")
