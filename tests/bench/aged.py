@@ -115,7 +115,8 @@ def drop_cache(c):
             if line.endswith(path.name):
                 low, high = (int(n, 16) for n in line.split()[0].split("-"))
                 span = (ctypes.c_size_t * 2)(low, min(high - low, path.stat().st_size))
-                done = ctypes.CDLL(None).syscall(PROCESS_MADVISE, process.fileno(), span, ctypes.c_size_t(1), PAGEOUT, 0)
+                syscall = ctypes.CDLL(None).syscall
+                done = syscall(PROCESS_MADVISE, process.fileno(), span, ctypes.c_size_t(1), PAGEOUT, 0)
                 check(done >= 0, "process_madvise failed")
         os.posix_fadvise(database.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 

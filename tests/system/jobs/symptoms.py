@@ -42,7 +42,8 @@ def a_broken_worker(options):
 
 def many_troubles_on_a_phone(options):
     def split_words(selector):
-        return page.value("""[...document.querySelectorAll(arguments[0])].filter(e => e.checkVisibility()).flatMap(e => {
+        return page.value("""[...document.querySelectorAll(arguments[0])]
+          .filter(e => e.checkVisibility()).flatMap(e => {
             const texts = document.createTreeWalker(e, NodeFilter.SHOW_TEXT), split = [], range = new Range();
             while (texts.nextNode()) for (const word of texts.currentNode.data.matchAll(/\\S+/g)) {
                 range.setStart(texts.currentNode, word.index);

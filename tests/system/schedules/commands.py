@@ -69,7 +69,7 @@ def jobs_are_as_described(options):
         c.tool("policy", "set", "default", "max-attempts=2", "dead-letter=dead", "backoff=1h", c.via_nodes)
         schedule(c, "set", "a", "--cron=@yearly", "--tube=t", "x")
         for state, tube in ("retrying", "default"), ("failed", "dead"):
-            client.release(client.reserve_job(job)[0], pri=1024)
+            client.release(client.reserve_job(job)[0], pri=7)
             listed = json.loads(schedule(c, "list", "--json").stdout)["schedules"]
             equal([(s["last_job_state"], s["last_job_tube"]) for s in listed], [(None, None), (state, tube)],
                   "last jobs")

@@ -76,8 +76,8 @@ static void other_releases_are_attempts(void **state)
         "c1> put 5 0 9 a; c1> reserve-job 1\n c1> release 1 4 9",
         "c1> put 5 9 9 a; c1> reserve-job 1\n c1> close",
         "c1> put 5 9 9 a; c1> reserve-job 1\n +9",
-        "c1> put 5 0 9 a; c1> reserve; c1> bury 1 5; c1> kick 1\n"
-        "c1> reserve-job 1; c1> release 1 4 0",
+        ("c1> put 5 0 9 a; c1> reserve; c1> bury 1 5; c1> kick 1\n"
+         "c1> reserve-job 1; c1> release 1 4 0"),
         /* This worker takes its job back after it has lost its connection. */
         "c1> put 5 0 9 a; c1> reserve; c1> drop\n c2> reserve-job 1; c2> release 1 4 0",
         /* The state that one reservation began in must not apply to the next. */
