@@ -173,8 +173,8 @@ def diagnoses(tool):
 def await_all(what, wanted, tool, page, began):
     """`wanted` has None for a tube that must have no state."""
     def are_all_right():
-        in_tool = {name: ("full" if d["full"] else d["state"].replace("_", " "), d["concern"], d["facts"])
-                   for name, d in diagnoses(tool).items()}
+        in_tool = {name: ("full" if d["full"] else (d["state"] or d["symptom"]).replace("_", " "), d["concern"],
+                          d["facts"]) for name, d in diagnoses(tool).items()}
         on_page = dict(page.value("[...document.querySelectorAll('#tube-rows small:not(:empty)')]"
                                   ".map(e => [e.closest('tr').dataset.key, [e.textContent, e.className, e.title]])"))
         wrong = {name: got for name, want in wanted.items() for got in (in_tool.get(name), on_page.get(name))
