@@ -140,14 +140,24 @@ static bool read_log(struct survivor *s, replica_replay_fn replay, void *data, s
     return true;
 }
 
-bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
+static bool open_directory(struct survivor *s, const char *dir, struct cb_buf *error)
 {
     *s = (struct survivor){0};
     if (!check_directory(dir, error)) {
         return false;
     }
     datadir_open(&s->dir, dir, "", NULL, NULL);
+    return true;
+}
+
+static bool load_machine(struct survivor *s, struct cb_buf *error)
+{
     return load_state(s, error) && read_log(s, survivor_replay, s, error);
+}
+
+bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
+{
+    return open_directory(s, dir, error) && load_machine(s, error);
 }
 
 static bool
@@ -160,15 +170,13 @@ note_entry(void *needs_machine, CB_UNUSED uint64_t index, CB_UNUSED struct cb_sp
 bool survivor_open_to_read(struct survivor *s, const char *dir, struct cb_buf *error)
 {
     struct store_meta meta;
-    *s = (struct survivor){0};
-    if (!check_directory(dir, error)) {
+    if (!open_directory(s, dir, error)) {
         return false;
     }
-    datadir_open(&s->dir, dir, "", NULL, NULL);
     store_durable(s->dir.store, &meta);
     bool needs_machine = meta.index == 0; /* a stream cannot start without records */
     return read_log(s, note_entry, &needs_machine, error) &&
-           (!needs_machine || (load_state(s, error) && read_log(s, survivor_replay, s, error)));
+           (!needs_machine || load_machine(s, error));
 }
 
 void survivor_close(struct survivor *s)
