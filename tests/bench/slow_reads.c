@@ -58,7 +58,7 @@ static int op_read(
     uint64_t end_ns = schedule(len);
     const struct timespec end = {(time_t)(end_ns / CB_NS_PER_S), (long)(end_ns % CB_NS_PER_S)};
     int result = result_of(pread(file, to, len, at));
-    (void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL);
+    (void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL); /* the read's latency */
     return result;
 }
 

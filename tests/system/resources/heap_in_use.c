@@ -19,7 +19,7 @@ static _Noreturn void *sample(void *file)
     for (;;) {
         const struct mallinfo2 info = mallinfo2();
         *bytes = info.uordblks + info.hblkhd;
-        usleep(SAMPLE_US);
+        usleep(SAMPLE_US); /* the interval of the samples */
     }
 }
 
