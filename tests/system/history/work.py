@@ -2,6 +2,7 @@
 """`coolbeans work` runs a command for each job, keeps the job while it runs, and leaves no process behind."""
 
 import contextlib
+import itertools
 import os
 import pathlib
 import pty
@@ -191,13 +192,17 @@ def failures_in_a_row_slow_it_down(options):
 
 def each_failing_job_causes_one_wait(options):
     with cluster(options, "waits") as (c, client):
-        # With a wait after each try, or with the default limit, a round would take more than two minutes.
-        for n_jobs, flags in (8, ["--tries", 3, "--failure-wait", "1h"]), (80, ["--tries", 1, "--failure-wait", 0]):
-            before = count(client, "buried")
-            for _ in range(n_jobs):
-                client.put(b"x")
-            with working(c, "false", *flags):
-                until(f"buried jobs with {flags}", 60, lambda: count(client, "buried") == before + n_jobs)
+        for _ in range(7):
+            client.put(b"x")
+        with working(c, "cut -d' ' -f1 /proc/uptime >>times; false"):
+            until("buried jobs", 60, lambda: count(client, "buried") == 7)
+        times = [float(line) for line in (c.dir / "times").read_text().split()]
+        gaps = [later - earlier for earlier, later in itertools.pairwise(times)]
+        check(min(gaps[-5:]) < 1.9, f"each try of the last two jobs came after a wait: {gaps}")
+        for _ in range(80):  # with the default limit, these would take more than two minutes
+            client.put(b"x")
+        with working(c, "false", "--tries", 1, "--failure-wait", 0):
+            until("buried jobs without waits", 60, lambda: count(client, "buried") == 87)
 
 
 def a_command_that_cannot_start_uses_no_try(options):

@@ -7,17 +7,20 @@
 
 /* Remembers the job, and returns true if this failure needs a wait.
  *
- * A released job is normally the next to be reserved. If newer jobs overtake it, a backoff or a
- * redrive is at work, and a broken host would take each such retry as soon as it is ready. */
+ * A released job is normally the next to be reserved. If newer jobs overtake it, another host has
+ * taken it, or a backoff or a redrive is at work. Then each wait can save a try. */
 static bool add_job(struct work_streak *s, uint64_t id)
 {
     for (uint64_t i = 0; i < cb_min(s->n_jobs, WORK_STREAK_MEMORY); i++) {
         struct work_streak_job *j = &s->jobs[i];
         if (j->id == id) {
-            s->has_late_retry |= s->n_jobs - j->n_jobs >= s->slots;
+            s->is_overtaken |= s->n_jobs - j->n_jobs >= s->slots;
             j->n_jobs = s->n_jobs;
-            return ++j->retries % WORK_STREAK_TRIES == 0 || s->has_late_retry;
+            return ++j->retries % WORK_STREAK_TRIES == 0 || s->is_overtaken;
         }
+    }
+    if (s->n_jobs >= s->slots) {
+        s->is_overtaken |= s->jobs[(s->n_jobs - s->slots) % WORK_STREAK_MEMORY].retries == 0;
     }
     s->jobs[s->n_jobs % WORK_STREAK_MEMORY] = (struct work_streak_job){id, s->n_jobs + 1, 0};
     s->n_jobs++;
@@ -26,7 +29,9 @@ static bool add_job(struct work_streak *s, uint64_t id)
 
 bool work_streak_on_failure(struct work_streak *s, uint64_t id, uint64_t now_ns)
 {
-    if (!add_job(s, id) || s->n_jobs <= WORK_STREAK_JOBS) {
+    /* A wait below the limit may be too short for a busy host to take the job. */
+    bool needs_wait = add_job(s, id) || s->wait_ns < s->wait_max_ns;
+    if (!needs_wait || s->n_jobs <= WORK_STREAK_JOBS) {
         return false;
     }
     bool is_first = s->wait_ns == 0;
@@ -38,5 +43,5 @@ bool work_streak_on_failure(struct work_streak *s, uint64_t id, uint64_t now_ns)
 void work_streak_on_success(struct work_streak *s)
 {
     s->n_jobs = s->wait_ns = s->resume_ns = 0;
-    s->has_late_retry = false;
+    s->is_overtaken = false;
 }

@@ -13,7 +13,7 @@
 #define WORK_STREAK_JOBS 3
 /* Limits the remembered jobs. A job that fails again after this many others causes another wait. */
 #define WORK_STREAK_MEMORY 4096
-/* This many immediate tries of a job share one wait. */
+/* This many immediate tries of a job share one wait of the full length. */
 #define WORK_STREAK_TRIES 3
 
 struct work_streak_job {
@@ -27,7 +27,7 @@ struct work_streak {
     uint64_t wait_max_ns, slots;
     struct work_streak_job jobs[WORK_STREAK_MEMORY]; /* a ring */
     uint64_t n_jobs;
-    bool has_late_retry; /* then every failure causes a wait */
+    bool is_overtaken; /* a released job was; then every failure causes a wait */
     uint64_t wait_ns;
     uint64_t resume_ns; /* no slot reserves before this time */
 };

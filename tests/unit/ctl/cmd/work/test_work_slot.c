@@ -354,10 +354,16 @@ static void count_outcome(struct world *w, bool is_success)
         id = f->last_id;
     }
     f->last_id = id;
-    f->is_late |=
-        f->tries[id] > 0 && __builtin_popcount(f->jobs & ~f->seen[id]) >= 1 + (int)(w->seed % 3);
-    f->seen[id] = f->jobs |= 1U << id;
-    bool waits = (f->tries[id]++ % 3 == 0 || f->is_late) && __builtin_popcount(f->jobs) > 3;
+    f->jobs |= 1U << id;
+    for (uint64_t other = 0; other < STREAK_IDS; other++) {
+        bool is_awaited = f->tries[other] == 1 || (other == id && f->tries[id] > 0);
+        int n_newer = __builtin_popcount(f->jobs & ~f->seen[other]);
+        f->is_late |= is_awaited && n_newer >= 1 + (int)(w->seed % 3);
+    }
+    f->seen[id] = f->jobs;
+    bool is_growing = f->n_waits == 0 || waits_ms[cb_min(f->n_waits - 1, 6)] * MS < w->wait_max_ns;
+    bool waits =
+        (f->tries[id]++ % 3 == 0 || f->is_late || is_growing) && __builtin_popcount(f->jobs) > 3;
     if (waits) {
         f->until_ns = w->now_ns + cb_min(waits_ms[cb_min(f->n_waits++, 6)] * MS, w->wait_max_ns);
     }
@@ -376,6 +382,7 @@ static void check_long_streak(void)
         (void)work_streak_on_failure(&streak, id, w.now_ns += S);
         uint64_t resume_ns = streak.resume_ns;
         check(&w, id <= 3 || resume_ns > w.now_ns, "waits-after-failures");
+        (void)work_streak_on_failure(&streak, id, w.now_ns += S);
         if (id > WORK_STREAK_MEMORY) {
             const uint64_t oldest = 1 + id - WORK_STREAK_MEMORY;
             (void)work_streak_on_failure(&streak, oldest, w.now_ns += S);
