@@ -297,8 +297,7 @@ bool ctl_text_check_namespace(const char *text, struct cb_buf *error)
 
 /* ---- suggested commands ---- */
 
-static char namespace_flag[CB_NAMESPACE_NAME_MAX + sizeof(" --namespace ''")];
-
+static bool has_namespace;
 static struct cb_buf target_flags; /* ends with a NUL unless it is empty */
 
 static void add_target_flag(struct cb_span flag)
@@ -340,11 +339,13 @@ const char *ctl_text_target_flags(void)
 
 void ctl_text_set_namespace(const char *ns)
 {
-    (void)snprintf(namespace_flag, sizeof(namespace_flag), " --namespace '%s'", ns);
-    add_target_flag(cb_span_str(namespace_flag));
+    char flag[CB_NAMESPACE_NAME_MAX + sizeof(" --namespace ''")];
+    (void)snprintf(flag, sizeof(flag), " --namespace '%s'", ns);
+    add_target_flag(cb_span_str(flag));
+    has_namespace = true;
 }
 
-const char *ctl_text_namespace_flag(void)
+bool ctl_text_has_namespace(void)
 {
-    return namespace_flag;
+    return has_namespace;
 }

@@ -47,10 +47,9 @@ static inline const char *ctl_text_plural(uint64_t n)
     return n == 1 ? "" : "s";
 }
 
-/* Sets and returns the option that a suggested command needs to stay in this one's namespace. It
- * begins with a space, or is empty. */
+/* Records the option that a suggested command needs to stay in this one's namespace. */
 void ctl_text_set_namespace(const char *ns);
-const char *ctl_text_namespace_flag(void);
+bool ctl_text_has_namespace(void);
 /* Records an option that selects the cluster, if `value` is not NULL. */
 void ctl_text_add_cluster_flag(const char *name, const char *value);
 /* Returns all options that a suggested command needs to act on this one's cluster and namespace. */

@@ -186,7 +186,7 @@ static void check_namespace(struct advice *a)
 {
     const struct cb_policy_value *target = get(a, CB_POLICY_DEAD_LETTER);
     struct cb_span ns = target != NULL ? cb_namespace_of(target->text) : CB_SPAN_NULL;
-    bool is_inside = ctl_text_namespace_flag()[0] != '\0'; /* all names then get its prefix */
+    bool is_inside = ctl_text_has_namespace(); /* all names then get its prefix */
     if (!is_inside && !cb_namespace_contains(ns, a->subject) && is_own(a, CB_POLICY_DEAD_LETTER)) {
         cb_buf_printf(warn(a, CB_POLICY_DEAD_LETTER),
                       " lets the clients of a namespace %.*s read and delete jobs from outside it; "

@@ -85,12 +85,11 @@ static const char additions[] =
     "CREATE INDEX IF NOT EXISTS done_namespaces ON done (" HISTORY_NAMESPACE
     ") WHERE " HISTORY_HAS_NAMESPACE "; COMMIT";
 
+#define BYTES_OF_ROW "length(record) + " NUMBER_TEXT(ROW_BYTES)
 /* GROUP BY would sort all records in memory. */
 #define COUNT(table, tube)                                                                         \
-    "INSERT INTO tubes SELECT share, " tube                                                        \
-    ", length(record) + " NUMBER_TEXT(ROW_BYTES) " FROM " table                                    \
-                                                 " WHERE true ON CONFLICT (share, tube) DO "       \
-                                                 "UPDATE SET bytes = bytes + excluded.bytes;"
+    "INSERT INTO tubes SELECT share, " tube ", " BYTES_OF_ROW " FROM " table " WHERE true "        \
+    "ON CONFLICT (share, tube) DO UPDATE SET bytes = bytes + excluded.bytes;"
 
 /* For a file that an earlier release has written, also after a rollback. */
 /* clang-format off */

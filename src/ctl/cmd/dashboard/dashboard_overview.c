@@ -72,15 +72,15 @@ static json_t *cluster_of(struct dashboard_overview *o)
     }
     struct ctl_expiry expiry = o->expiry;
     ctl_expiry_add(&expiry, s);
+    if (proxy[0] == '\0') {
+        proxy = s->n_proxies > 0 ? s->proxies[0].address : NULL;
+    }
     return json_pack(
         "{s:o,s:o,s:i,s:b,s:o,s:o,s:s?}", "expiry", ctl_json_text(cb_span_str(expiry.warning)),
         "members", members, "survives", (int)s->survives, "puts_refused", s->puts_refused,
         "problem", ctl_json_text(s->problem), "name",
         name != NULL ? json_string(name) : json_sprintf("cluster %08" PRIx64, s->cluster >> 32),
-        "proxy",
-        proxy[0] != '\0'   ? proxy
-        : s->n_proxies > 0 ? s->proxies[0].address
-                           : NULL);
+        "proxy", proxy);
 }
 
 /* Returns NULL if there is a leader. */
