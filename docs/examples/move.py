@@ -46,3 +46,4 @@ match sys.argv[1:]:
     case _:
         sys.exit(__doc__)
 print("done" if is_done else "too late")
+sys.exit(0 if is_done else 1)

@@ -205,7 +205,7 @@ def moving(options):
     with reader(options) as r:
         r.run("coolbeans policy set reminders max-attempts=1")
         check_excerpt("moving.md#move-a-job", 1, "move.py")
-        r.follow("moving.md#move-a-job", 2)
+        r.follow("moving.md#move-a-job", 2, codes={"1 in 60": [1]})
         stats = r.client.stats_job(1)
         equal([stats[key] for key in ("state", "pri", "releases")], ["ready", 10, 3], "the moved job")
         equal(read_jobs(r.client, [2]), {}, "the cancelled job")
