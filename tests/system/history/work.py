@@ -2,7 +2,6 @@
 """`coolbeans work` runs a command for each job, keeps the job while it runs, and leaves no process behind."""
 
 import contextlib
-import itertools
 import os
 import pathlib
 import pty
@@ -192,17 +191,24 @@ def failures_in_a_row_slow_it_down(options):
 
 def each_failing_job_causes_one_wait(options):
     with cluster(options, "waits") as (c, client):
-        for _ in range(7):
+        # With a wait after each try, or with the default limit, a round would take more than two minutes.
+        for n_jobs, flags in (8, ["--tries", 3, "--failure-wait", "1h"]), (80, ["--tries", 1, "--failure-wait", 0]):
+            before = count(client, "buried")
+            for _ in range(n_jobs):
+                client.put(b"x")
+            with working(c, "false", *flags):
+                until(f"buried jobs with {flags}", 60, lambda: count(client, "buried") == before + n_jobs)
+
+
+def each_try_causes_a_wait_beside_another_worker(options):
+    with cluster(options, "beside") as (c, client), c.client() as busy:
+        busy.watch("t")
+        for _ in range(4):
             client.put(b"x")
         with working(c, "cut -d' ' -f1 /proc/uptime >>times; false"):
-            until("buried jobs", 60, lambda: count(client, "buried") == 7)
+            until("buried jobs", 60, lambda: count(client, "buried") == 4)
         times = [float(line) for line in (c.dir / "times").read_text().split()]
-        gaps = [later - earlier for earlier, later in itertools.pairwise(times)]
-        check(min(gaps[-5:]) < 1.9, f"each try of the last two jobs came after a wait: {gaps}")
-        for _ in range(80):  # with the default limit, these would take more than two minutes
-            client.put(b"x")
-        with working(c, "false", "--tries", 1, "--failure-wait", 0):
-            until("buried jobs without waits", 60, lambda: count(client, "buried") == 87)
+        check(times[-1] - times[7] > 1.4, f"it did not wait 0.1 + 0.2 + 0.4 + 0.8 s: {times}")
 
 
 def a_command_that_cannot_start_uses_no_try(options):
@@ -292,5 +298,6 @@ if __name__ == "__main__":
     testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_stops_a_command_at_its_ttr,
                   it_leaves_no_process, a_failure_ends_its_helpers, background_work_outlives_a_success,
                   failures_in_a_row_slow_it_down, each_failing_job_causes_one_wait,
+                  each_try_causes_a_wait_beside_another_worker,
                   a_command_that_cannot_start_uses_no_try, a_job_that_kills_its_worker_is_buried,
                   a_stop_lets_the_job_finish, only_a_later_stop_kills, a_command_can_signal, a_prompt_fails])

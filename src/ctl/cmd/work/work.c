@@ -66,10 +66,11 @@ static enum cli_exit run(struct cli *cli)
     const struct work_options *o = cli->options;
     struct work w = {.tube = cli->operands[0],
                      .argv = cli->operands + 1,
+                     .parallel = o->parallel,
                      .tries = o->tries,
                      .timeout_ns = o->timeout_ns,
                      .streak_lock = PTHREAD_MUTEX_INITIALIZER,
-                     .streak = {.wait_max_ns = o->failure_wait_ns, .slots = o->parallel}};
+                     .streak.wait_max_ns = o->failure_wait_ns};
     if (!ctl_text_check_tube(w.tube, &cli->error)) {
         return CLI_USAGE;
     }
@@ -108,7 +109,7 @@ static const struct cb_option flags[] = {
      .help = "kill a command after TIME, which is a failure (default: no limit)"},
     {CLI_OPTION(work_options, failure_wait_ns, "failure-wait", DURATION, "TIME"), .def = "2s",
      .max = FAILURE_WAIT_MAX_NS,
-     .help = "while all jobs fail, wait up to TIME after each; 0 never waits"},
+     .help = "while all jobs fail, wait up to TIME after a failure; 0 never waits"},
 };
 
 const struct cli_command cmd_work = {

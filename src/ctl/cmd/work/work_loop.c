@@ -121,6 +121,24 @@ static unsigned write_error(struct loop *l, struct cb_buf *out)
     return 3;
 }
 
+static bool is_streak_long(struct work *w)
+{
+    pthread_mutex_lock(&w->streak_lock);
+    bool is_long = work_streak_is_long(&w->streak);
+    pthread_mutex_unlock(&w->streak_lock);
+    return is_long;
+}
+
+/* Takes the reply to stats-tube. Without one, other workers must be assumed. */
+static void count_workers(struct loop *l)
+{
+    struct work *w = l->work;
+    pthread_mutex_lock(&w->streak_lock);
+    w->streak.is_alone = beanstalk_said(&l->server, "OK") &&
+                         beanstalk_stat_number(&l->server, "current-watching") <= w->parallel;
+    pthread_mutex_unlock(&w->streak_lock);
+}
+
 static void send_request(struct loop *l, enum work_action request)
 {
     static const char *const keywords[] = {[WORK_STATS] = "stats-job",
@@ -142,6 +160,9 @@ static void send_request(struct loop *l, enum work_action request)
                       request == WORK_BURY ? "bury %" PRIu64 " %" PRIu64 "\r\n"
                                            : "release %" PRIu64 " %" PRIu64 " 0\r\n",
                       l->id, pri);
+    } else if (request == WORK_STATS && is_streak_long(l->work)) {
+        l->n_replies++;
+        cb_buf_printf(&out, "stats-tube %s\r\nstats-job %" PRIu64 "\r\n", l->tube, l->id);
     } else {
         cb_buf_printf(&out, "%s %" PRIu64 "\r\n", keywords[request], l->id);
     }
@@ -202,6 +223,9 @@ static void receive_reply(struct loop *l)
     bool ok = l->slot.request != WORK_WAIT || beanstalk_close(&l->server);
     for (unsigned i = 0; ok && i < l->n_replies; i++) {
         ok = beanstalk_read(&l->server);
+        if (ok && l->slot.request == WORK_STATS && i + 1 < l->n_replies) {
+            count_workers(l);
+        }
     }
     if (!ok || (l->slot.request == WORK_RESERVE && !take_job(l))) {
         work_slot_on_close(&l->slot, now_ns());
@@ -220,10 +244,11 @@ static void update_streak(struct loop *l, bool is_success)
     pthread_mutex_lock(&w->streak_lock);
     if (is_success) {
         work_streak_on_success(&w->streak);
-    } else if (work_streak_on_failure(&w->streak, l->id, now_ns())) {
-        work_output_log("more than %d jobs have failed in a row; waiting after each failing job "
-                        "until one succeeds (--failure-wait). Check the command on this host",
-                        WORK_STREAK_JOBS);
+    } else if (work_streak_on_failure(&w->streak, l->id, l->attempt, now_ns())) {
+        work_output_log(
+            "%d different jobs have failed in a row; waiting after failures until a job "
+            "succeeds (--failure-wait). Check the command on this host",
+            WORK_STREAK_JOBS);
     }
     pthread_mutex_unlock(&w->streak_lock);
 }

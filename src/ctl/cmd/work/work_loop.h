@@ -15,7 +15,7 @@ struct work {
     const char *address, *tube;
     const char *ns; /* NULL: whatever the listener shows */
     char *const *argv;
-    uint64_t tries, timeout_ns;
+    uint64_t parallel, tries, timeout_ns;
 
     int stop_fd; /* becomes readable when no further job may start */
     atomic_bool has_failed;

@@ -4,36 +4,35 @@
 #include "common/base/cb_math.h"
 
 #define WAIT_MIN_NS (100 * CB_NS_PER_MS)
+/* A lone worker's wait also counts for this many retries. Endless retries must still be slowed. */
+#define RETRIES_PER_WAIT 2
 
-/* Remembers the job, and returns true if this failure needs a wait.
- *
- * A released job is normally the next to be reserved. If newer jobs overtake it, another host has
- * taken it, or a backoff or a redrive is at work. Then each wait can save a try. */
-static bool add_job(struct work_streak *s, uint64_t id)
+static void add_job(struct work_streak *s, uint64_t id)
 {
-    for (uint64_t i = 0; i < cb_min(s->n_jobs, WORK_STREAK_MEMORY); i++) {
-        struct work_streak_job *j = &s->jobs[i];
-        if (j->id == id) {
-            s->is_overtaken |= s->n_jobs - j->n_jobs >= s->slots;
-            j->n_jobs = s->n_jobs;
-            return ++j->retries % WORK_STREAK_TRIES == 0 || s->is_overtaken;
+    for (unsigned i = 0; i < s->n_ids; i++) {
+        if (s->ids[i] == id) {
+            return;
         }
     }
-    if (s->n_jobs >= s->slots) {
-        s->is_overtaken |= s->jobs[(s->n_jobs - s->slots) % WORK_STREAK_MEMORY].retries == 0;
-    }
-    s->jobs[s->n_jobs % WORK_STREAK_MEMORY] = (struct work_streak_job){id, s->n_jobs + 1, 0};
-    s->n_jobs++;
-    return true;
+    s->ids[s->n_ids++] = id;
 }
 
-bool work_streak_on_failure(struct work_streak *s, uint64_t id, uint64_t now_ns)
+bool work_streak_is_long(const struct work_streak *s)
 {
-    /* A wait below the limit may be too short for a busy host to take the job. */
-    bool needs_wait = add_job(s, id) || s->wait_ns < s->wait_max_ns;
-    if (!needs_wait || s->n_jobs <= WORK_STREAK_JOBS) {
+    return s->n_ids == WORK_STREAK_JOBS;
+}
+
+bool work_streak_on_failure(struct work_streak *s, uint64_t id, uint64_t attempt, uint64_t now_ns)
+{
+    if (!work_streak_is_long(s)) {
+        add_job(s, id);
         return false;
     }
+    if (s->is_alone && attempt > 1 && s->free_retries > 0) {
+        s->free_retries--;
+        return false;
+    }
+    s->free_retries = s->is_alone ? s->free_retries + RETRIES_PER_WAIT : 0;
     bool is_first = s->wait_ns == 0;
     s->wait_ns = cb_min(cb_max(2 * s->wait_ns, WAIT_MIN_NS), s->wait_max_ns);
     s->resume_ns = now_ns + s->wait_ns;
@@ -42,6 +41,5 @@ bool work_streak_on_failure(struct work_streak *s, uint64_t id, uint64_t now_ns)
 
 void work_streak_on_success(struct work_streak *s)
 {
-    s->n_jobs = s->wait_ns = s->resume_ns = 0;
-    s->is_overtaken = false;
+    *s = (struct work_streak){.wait_max_ns = s->wait_max_ns};
 }

@@ -13,7 +13,6 @@
 
 #define SEQUENCES 100000
 #define STEPS 120
-#define STREAK_IDS 16
 #define NEVER UINT64_MAX
 #define MS CB_NS_PER_MS
 #define S CB_NS_PER_S
@@ -56,11 +55,8 @@ struct command {
 /* Since the last success: */
 struct failures {
     unsigned jobs; /* one bit for each id */
-    unsigned tries[STREAK_IDS];
-    unsigned seen[STREAK_IDS]; /* `jobs` at its last failure */
-    uint64_t last_id;
-    bool is_late;
     uint64_t n_waits, until_ns;
+    uint64_t lone_failures, lone_waits; /* since another worker last watched the tube */
 };
 
 struct world {
@@ -74,7 +70,7 @@ struct world {
     struct work_output output;
     uint64_t output_ns; /* its next change */
     bool has_given_up;
-    struct work_streak *streak;
+    struct work_streak streak;
     uint64_t wait_max_ns;
     struct failures failures;
     bool has_job;
@@ -346,49 +342,25 @@ static void count_outcome(struct world *w, bool is_success)
     struct failures *f = &w->failures;
     if (is_success) {
         *f = (struct failures){0};
-        work_streak_on_success(w->streak);
+        work_streak_on_success(&w->streak);
         return;
     }
-    uint64_t id = w->profile == STREAKS ? below(w, 1 + w->seed % STREAK_IDS) : 0;
-    if (f->jobs != 0 && below(w, 3) != 0) {
-        id = f->last_id;
-    }
-    f->last_id = id;
-    f->jobs |= 1U << id;
-    for (uint64_t other = 0; other < STREAK_IDS; other++) {
-        bool is_awaited = f->tries[other] == 1 || (other == id && f->tries[id] > 0);
-        int n_newer = __builtin_popcount(f->jobs & ~f->seen[other]);
-        f->is_late |= is_awaited && n_newer >= 1 + (int)(w->seed % 3);
-    }
-    f->seen[id] = f->jobs;
-    bool is_growing = f->n_waits == 0 || waits_ms[cb_min(f->n_waits - 1, 6)] * MS < w->wait_max_ns;
+    uint64_t id = w->profile == STREAKS ? below(w, 1 + w->seed % 8) : 0;
+    uint64_t attempt = 1 + below(w, 4);
+    w->streak.is_alone = below(w, 4) != 0;
+    bool is_long = __builtin_popcount(f->jobs) >= 3;
     bool waits =
-        (f->tries[id]++ % 3 == 0 || f->is_late || is_growing) && __builtin_popcount(f->jobs) > 3;
+        is_long && (!w->streak.is_alone || attempt == 1 || f->lone_failures == 3 * f->lone_waits);
+    f->lone_failures = w->streak.is_alone ? f->lone_failures + is_long : 0;
+    f->lone_waits = w->streak.is_alone ? f->lone_waits + waits : 0;
     if (waits) {
         f->until_ns = w->now_ns + cb_min(waits_ms[cb_min(f->n_waits++, 6)] * MS, w->wait_max_ns);
     }
-    bool is_logged = work_streak_on_failure(w->streak, id, w->now_ns);
-    check(w, w->streak->resume_ns <= f->until_ns, "no-needless-wait");
-    check(w, w->streak->resume_ns >= f->until_ns, "waits-after-failures");
+    f->jobs |= 1U << id;
+    bool is_logged = work_streak_on_failure(&w->streak, id, attempt, w->now_ns);
+    check(w, w->streak.resume_ns <= f->until_ns, "no-needless-wait");
+    check(w, w->streak.resume_ns >= f->until_ns, "waits-after-failures");
     check(w, is_logged == (waits && f->n_waits == 1 && w->wait_max_ns > 0), "streak-logged-once");
-}
-
-/* A streak that is longer than its memory still recognizes its latest jobs. */
-static void check_long_streak(void)
-{
-    static struct work_streak streak = {.wait_max_ns = S, .slots = WORK_STREAK_MEMORY};
-    struct world w = {0};
-    for (uint64_t id = 1; id < UINT64_C(3) * WORK_STREAK_MEMORY; id++) {
-        (void)work_streak_on_failure(&streak, id, w.now_ns += S);
-        uint64_t resume_ns = streak.resume_ns;
-        check(&w, id <= 3 || resume_ns > w.now_ns, "waits-after-failures");
-        (void)work_streak_on_failure(&streak, id, w.now_ns += S);
-        if (id > WORK_STREAK_MEMORY) {
-            const uint64_t oldest = 1 + id - WORK_STREAK_MEMORY;
-            (void)work_streak_on_failure(&streak, oldest, w.now_ns += S);
-            check(&w, streak.resume_ns == resume_ns, "no-needless-wait");
-        }
-    }
 }
 
 static void check_pace(const struct world *w, enum work_action action)
@@ -545,7 +517,7 @@ static void run_slot(struct world *w)
 {
     for (;;) {
         bool is_stopping = w->slot.is_stopping;
-        w->slot.resume_ns = w->streak->resume_ns;
+        w->slot.resume_ns = w->streak.resume_ns;
         report_output(w);
         if (w->command.is_running && !w->command.is_terminated) {
             update_deadline(w);
@@ -621,12 +593,9 @@ static void run_sequence(uint64_t seed)
 {
     static const uint64_t ttrs_s[] = {1, 2, 4, 10, 60, 600};
     static const uint64_t longest_waits_ms[] = {0, 50, 100, 2000, 2000, 5000};
-    static struct work_streak streak; /* too large to zero for each sequence */
-    struct world w = {.seed = seed, .now_ns = S, .streak = &streak};
+    struct world w = {.seed = seed, .now_ns = S};
     cb_rng_init(&w.rng, seed);
-    work_streak_on_success(&streak);
-    streak.slots = 1 + seed % 3;
-    streak.wait_max_ns = w.wait_max_ns =
+    w.streak.wait_max_ns = w.wait_max_ns =
         longest_waits_ms[below(&w, sizeof(longest_waits_ms) / sizeof(longest_waits_ms[0]))] * MS;
     w.profile = (enum profile)cb_min(below(&w, 10), CHAOS);
     w.job.counters.ttr_ns = ttrs_s[below(&w, sizeof(ttrs_s) / sizeof(ttrs_s[0]))] * S;
@@ -653,7 +622,6 @@ int main(int argc, char **argv)
     for (uint64_t i = 0; i < SEQUENCES; i++) {
         run_sequence(first + i);
     }
-    check_long_streak();
     printf("%d sequences keep the rules\n", SEQUENCES);
     return 0;
 }
