@@ -15,7 +15,7 @@
 #define RUNS(n, before)                                                                            \
     .flow.quiet_ms = 1, .flow.runs = (n), .flow.earlier_ms = 60000, .flow.earlier_ready = (before)
 #define BLOCKER(s, n, why, ms)                                                                     \
-    .flow.suspect = {7, ms, WIRE_SUSPECT_BLOCKS, CB_STATE_##s, n, why, {NULL, 0}}
+    .flow.suspect = {7, ms, WIRE_SUSPECT_BLOCKS, CB_STATE_##s, n, why, {NULL, 0}, false}
 
 static void expect(size_t line, const struct wire_tube_row *t, unsigned state, unsigned concern)
 {
