@@ -33,7 +33,7 @@ cached()
 # checksum PATH...: of the files in and below these paths of the checkout.
 checksum()
 {
-    (cd "$ROOT" && find "$@" -type f -print0 | sort -z | xargs -0 cksum | cksum)
+    (cd "$ROOT" && find "$@" -name __pycache__ -prune -o -type f -print0 | sort -z | xargs -0 cksum | cksum)
 }
 
 make_packages()
@@ -86,5 +86,5 @@ cached debian "${PACKAGES[*]}"
 cached root "${PACKAGES[*]} $(checksum tests/guest/prepare.sh tests/guest/test-shell.service)"
 if [ "${2-}" = image ]; then
     "$ROOT/scripts/kubernetes-tools" --guest
-    cached image "$(checksum CMakeLists.txt cmake deploy/{container,debian} proto src)"
+    cached image "$(checksum CMakeLists.txt LICENSE README.md cmake deploy docs proto scripts src tests/package/image.sh)"
 fi
