@@ -12,7 +12,8 @@ import re
 from checks import FAILED, NOT_RUN, PASSED, Check, output_of, with_needs
 
 # These make a test do less, or run it on something else than the clone.
-VARIABLES = ("SEED", "ROUNDS", "CBTEST_AIMS", "CBTEST_STATES", "CBTEST_PACKAGES", "CBTEST_LARAVEL", "CBTEST_PHP")
+VARIABLES = ("SEED", "ROUNDS", "COMMITS", "CBTEST_AIMS", "CBTEST_CRDS", "CBTEST_STATES", "CBTEST_PACKAGES",
+             "CBTEST_LARAVEL", "CBTEST_PHP")
 # A preset keeps the options of an earlier call of cmake. Paths are left out, because they differ between clones.
 CMAKE_OPTION = re.compile(r"^(?:CB_\w+:(?:BOOL|STRING)|CMAKE_C_COMPILER:\w+|CMAKE_\w+_FLAGS\w*:STRING)=.*", re.M)
 
@@ -47,6 +48,11 @@ def frozen_commit(root: pathlib.Path) -> str | None:
     return output_of("git", "rev-parse", "HEAD", root=root).strip()
 
 
+def source_of(root: pathlib.Path) -> tuple[str | None, str]:
+    """Differs after a change of a file or of the commit, even if a second checkout has undone that."""
+    return frozen_commit(root), output_of("git", "reflog", "--format=%H", root=root)
+
+
 class Results:
     """The files FOLDER/GROUP/NAME/KEY.json. The keys are those of the commit in the clone `root`."""
 
@@ -68,6 +74,7 @@ class Results:
         log = self.file(check, "log")
         if outcome == FAILED:  # after a retry, this is the only trace of a flaky test
             log = log.replace(self.file(check, f"failure-{result.failures}.log"))
+        self.file(check, "new").parent.mkdir(parents=True, exist_ok=True)
         self.file(check, "new").write_text(json.dumps(dataclasses.asdict(result)))
         self.file(check, "new").replace(self.file(check, "json"))
         return log
@@ -80,6 +87,6 @@ class Results:
         return next((path.stat().st_mtime for path in self.history(check)), -math.inf)
 
     def cost(self, check: Check) -> float:
-        """Returns the seconds of its last pass, or else the table's estimate."""
+        """Returns the seconds of its last result that is no failure or skip, or else the table's estimate."""
         results = map(read_result, self.history(check))
-        return next((result.seconds for result in results if result.outcome == PASSED), check.seconds)
+        return next((result.seconds for result in results if result.outcome in (PASSED, NOT_RUN)), check.seconds)

@@ -29,6 +29,8 @@ while grep -qsE "\) [^Z] [0-9]+ $1 " /proc/[0-9]*/stat && [ "$(date +%s)" -lt $d
 kill -KILL "-$1"
 """
 
+held_locks: set[int] = set()  # descriptors; the guards inherit them, so a killed queue's locks outlast its checks
+
 
 @dataclasses.dataclass(frozen=True)
 class Check:
@@ -60,7 +62,11 @@ def locked(path: pathlib.Path, waits: bool = True) -> Iterator[bool]:
             has_lock = True
         except BlockingIOError:
             has_lock = False
-        yield has_lock
+        held_locks.add(file.fileno())
+        try:
+            yield has_lock
+        finally:
+            held_locks.remove(file.fileno())
 
 
 @contextlib.contextmanager
@@ -94,7 +100,7 @@ class Job:
                                             stderr=file, process_group=0)
         self.guard = subprocess.Popen(["sh", "-c", GUARD, "guard", str(self.process.pid), str(CLEANUP_SECONDS)],
                                       stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                                      process_group=0)
+                                      process_group=0, pass_fds=tuple(held_locks))
 
     def outcome(self) -> str:
         if self.process.returncode != 0:

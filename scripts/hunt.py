@@ -15,7 +15,7 @@ from cbtest import CACHE
 
 from check_results import Results, frozen_commit
 from check_table import build, long_tests
-from checks import PASSED, ROOT, Check, Queue, locked, output_of
+from checks import FAILED, PASSED, ROOT, Check, Queue, locked, output_of
 
 SEEDS = 1000  # of one step; enough for the simulator to check that it has reached each counter
 FUZZ_SECONDS, CHAOS_SECONDS = 60, 60  # of one step
@@ -50,8 +50,9 @@ def all_steps() -> Iterator[Step]:
         yield Step(Check(f"chaos/{name}", ("scripts/chaos", "run", name, *length)), True)
     results = Results(CACHE / "checks", ROOT)
     for test in long_tests():
-        yield Step(Check(test.name, ("scripts/release", "--again", test.name)), True,
-                   last_run=functools.partial(results.last_run, test))
+        if results.get(test).outcome != FAILED:  # only a person may retry it
+            yield Step(Check(test.name, ("scripts/release", "--again", test.name)), True,
+                       last_run=functools.partial(results.last_run, test))
     for name in sorted(source.stem for source in ROOT.glob("tests/fuzz/fuzz_*.c")):
         command = "scripts/fuzz_one", f"build/fuzz/fuzz/{name}", str(FUZZ_SECONDS), "build/hunt/fuzz"
         yield Step(Check(f"fuzz/{name}", command, needs=(build("fuzz", is_idle=False),)), True, FUZZ_SECONDS, "s")
@@ -109,17 +110,18 @@ class Hunt:
 
     def record(self, check: Check, outcome: str, seconds: float) -> None:
         result = Result(check.name, self.source, outcome, seconds, time.time())
-        if self.read_source() != self.source:
+        if self.read_source() != self.source or (check.group == "long" and not self.is_committed()):
             sys.exit(f"hunt: the source changed during {check.name}, so its result does not count")
         self.seconds[check.group] += result.seconds
-        with self.ledger.open("a") as ledger:
-            ledger.write(f"\n{json.dumps(dataclasses.asdict(result))}")  # the last line may be truncated
         if result.outcome != PASSED:
             # A failed build stops all steps that need it.
             self.failed |= {step.check.name for step in self.steps if check in step.check.needs
                             or step.check == check and (not step.repeats or seconds < BROKEN_SECONDS)}
+        if outcome == FAILED:  # before the ledger, which a full disk would refuse
             name = f"{time.strftime('%Y%m%d-%H%M%S')}-{check.name.replace('/', '-')}.log"
             self.log(check).rename(self.findings / name)
+        with self.ledger.open("a") as ledger:
+            ledger.write(f"\n{json.dumps(dataclasses.asdict(result))}")  # the last line may be truncated
         print(f"{time.strftime('%H:%M')} {check.name}: {result.outcome}", flush=True)
 
     def run_next(self, kinds: list[str]) -> bool:

@@ -94,6 +94,10 @@ class Hunt(Scripted):
         self.assertEqual(self.hunt("1"), (0, ["mutants/b"]))
         self.assertEqual(self.hunt("1"), (0, []))
 
+    def test_a_skip_is_no_finding(self):
+        self.add("long/a", "exit 77")
+        self.assertEqual(self.hunt("1"), (0, ["long/a"]))
+
     def test_a_failed_build_is_one_finding(self):
         build = self.stand_in("preset/fuzz", "false")
         self.add("fuzz/a", needs=(build,))
@@ -261,6 +265,19 @@ class Release(Scripted):
         self.git("checkout", ".")
         self.assertEqual(self.release(), (0, ["a/edits"]))
 
+    def test_no_result_counts_after_a_checkout_that_was_undone(self):
+        self.commit("src/a.c")
+        self.add("a/a", "cd clone; git checkout -q HEAD~; git checkout -q -")
+        self.assertRaises(SystemExit, self.release)
+
+    def test_an_old_pass_does_not_count_for_a_repetition(self):
+        self.add("a/a", needs=(self.stand_in("preset/a", "test ! -e broken"),))
+        self.assertEqual(self.release()[0], 0)
+        (self.dir / "broken").touch()
+        with contextlib.redirect_stdout(io.StringIO()) as table:
+            self.assertEqual(self.release("--again"), (1, ["preset/a"]))
+        self.assertRegex(table.getvalue(), "preset/a +failed +[0-9]")
+
     def test_each_test_of_ctest_has_its_result_and_a_skip_is_no_pass(self):
         # The sample skips on purpose, because ctest then exits with 0.
         statuses = {"passes": 0, "fails": 1, "skips": 77}
@@ -313,8 +330,8 @@ class Release(Scripted):
     def test_the_time_limit_stops_a_check_that_takes_longer_than_expected(self):
         self.add_slow()
         self.release("a/passes")
-        until("the slow check has started before the limit", 20,
-              lambda: self.release("--minutes=0.01")[0] == 1 and (self.dir / "pid").exists())
+        self.assertEqual(self.release("--minutes=0.05"), (1, ["a/slow"]))
+        self.assertEqual(self.release("--minutes=0.05"), (1, []))  # it is now known to take longer
         self.check_only_slow_is_left()
 
     def has_exited(self):
@@ -345,6 +362,12 @@ class Release(Scripted):
         # The short sleep stands for the cleanup, which lasts longer than the check's first process.
         self.interrupt(signal.SIGTERM, "trap 'sleep 0.3; touch clean; exit' TERM; ready; while :; do sleep 0.05; done")
         self.assertTrue((self.dir / "clean").exists())
+
+    def test_the_lock_of_a_killed_queue_lasts_until_its_checks_have_ended(self):
+        # flock fails while the lock is held. The short sleep lets the killed queue exit first.
+        self.interrupt(signal.SIGKILL, "trap 'sleep 0.3; flock -n cache/lock true || touch held; exit' TERM; ready; "
+                       "while :; do sleep 0.05; done")
+        self.assertTrue((self.dir / "held").exists())
 
     def test_a_finished_check_leaves_no_process(self):
         self.add("a/a", "sleep 60 & echo $! >pid")
