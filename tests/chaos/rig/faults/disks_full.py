@@ -13,7 +13,8 @@ class Fault(Base):
     def draw(self, rng):
         # Below the reserve (cluster.py), with room for files of the log: that is what the reserve is for. Disks that
         # have nothing left at once are in tests/system/resources/full_disk.py.
-        self.leave = rng.choice((20 << 20, 24 << 20, 28 << 20))
+        # A node also counts spare log files, up to a quarter of the reserve, and the database's free pages.
+        self.leave = rng.choice((16 << 20, 18 << 20, 20 << 20))
         self.place = rng.randrange(1 << 30)
         self.other = None
 
