@@ -93,10 +93,13 @@ class Hunt:
         return collections.Counter(result.name for result in passed if source in (None, result.source))
 
     def due(self, kinds: list[str]) -> list[Step]:
-        """Returns the steps that can run next, best first: the kind with the least time, and its oldest result."""
-        def order(step: Step) -> tuple[float, float]:
+        """Returns the steps that can run next, best first.
+
+        That is the kind with the least time, its steps without a pass for this source, and their oldest result.
+        """
+        def order(step: Step) -> tuple[float, bool, float]:
             ended = max(last_runs.get(step.check.name, 0), step.last_run() if step.last_run else 0)
-            return self.seconds[step.check.group], ended
+            return self.seconds[step.check.group], passes[step.check.name] > 0, ended
 
         passes, last_runs = self.passes(self.source), {result.name: result.ended for result in self.results()}
         if "long" in kinds and not self.is_committed():  # scripts/release would refuse

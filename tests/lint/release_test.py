@@ -76,6 +76,13 @@ class Hunt(Scripted):
         self.source = "def"
         self.assertEqual(self.hunt("1"), (0, ["chaos/c", "chaos/a", "chaos/b"]))
 
+    def test_a_failed_experiment_comes_before_those_that_have_passed(self):
+        stop = f"kill {os.getpid()}; exec sleep 60"
+        self.add("chaos/passes", f"test ! -e failed || {{ {stop}; }}")
+        self.add("chaos/fails", "test -e failed || ! touch failed")
+        self.assertEqual(self.hunt("1"), (1, ["chaos/passes", "chaos/fails", "chaos/passes"]))
+        self.assertEqual(self.hunt("1"), (1, ["chaos/fails", "chaos/passes"]))
+
     def test_the_long_test_with_the_oldest_result_is_first(self):
         self.last_runs = {"long/new": 3, "long/old": 2}
         for name in "new", "old", "never":
