@@ -105,7 +105,8 @@ class Test:
         return tuple(sorted({*PRODUCT, *SUPPORT, *own}.union(*rows, *named)))
 
     def slots(self) -> int:
-        return SLOTS if self.properties.get("RUN_SERIAL") else min(self.properties.get("PROCESSORS", 1), SLOTS - 1)
+        # The queue keeps free slots for its next check. To wait for more than half of them would leave a core idle.
+        return SLOTS if self.properties.get("RUN_SERIAL") else min(self.properties.get("PROCESSORS", 1), SLOTS // 2)
 
 
 def tests_of(preset: str, *selection: str) -> Iterator[Test]:
