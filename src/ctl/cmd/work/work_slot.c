@@ -201,12 +201,25 @@ when_due(struct work_slot *s, uint64_t due_ns, enum work_action action, uint64_t
     return now_ns >= due_ns ? action : WORK_WAIT;
 }
 
+/* Returns true while the job needs only touches. */
+static bool is_in_progress(const struct work_slot *s)
+{
+    return s->job.phase == WORK_RUNNING ||
+           (s->job.outcome == WORK_DELETE && s->output.is_unwritten);
+}
+
+/* A close frees the job for other workers. So a touch that only looks for a cancellation needs no
+ * reply until the TTR needs a touch, or the job its outcome. */
+static uint64_t reply_needed_ns(const struct work_slot *s, uint64_t now_ns)
+{
+    if (s->request != WORK_TOUCH || !is_in_progress(s)) {
+        return now_ns;
+    }
+    return cb_max(s->sent_ns, s->job.touched_ns + s->job.stats.ttr_ns / TOUCHES_PER_TTR);
+}
+
 static uint64_t reply_limit_ns(const struct work_slot *s)
 {
-    /* A close frees the job for other workers, so a long job waits longer for a stalled server. */
-    if (s->request == WORK_TOUCH && s->job.phase == WORK_RUNNING) {
-        return WORK_REPLY_S * CB_NS_PER_S + s->job.stats.ttr_ns / TOUCHES_PER_TTR;
-    }
     if (s->request != WORK_RESERVE) {
         return WORK_REPLY_S * CB_NS_PER_S;
     }
@@ -231,7 +244,7 @@ static enum work_action next_while_held(struct work_slot *s, uint64_t now_ns)
     if (j->phase == WORK_PENDING) { /* the TTR may have begun at any time since the reserve */
         return now_ns < j->touched_ns + j->stats.ttr_ns / 2 ? WORK_START : WORK_TOUCH;
     }
-    if (j->phase == WORK_RUNNING || (j->outcome == WORK_DELETE && s->output.is_unwritten)) {
+    if (is_in_progress(s)) {
         uint64_t gap_ns = cb_min(j->stats.ttr_ns / TOUCHES_PER_TTR, TOUCH_GAP_MAX_NS);
         return when_due(s, j->touched_ns + gap_ns, WORK_TOUCH, now_ns);
     }
@@ -270,7 +283,8 @@ static enum work_action choose(struct work_slot *s, uint64_t now_ns)
         return WORK_GIVE_UP;
     }
     if (s->request != WORK_WAIT) {
-        return when_due(s, s->sent_ns + reply_limit_ns(s), WORK_CLOSE, now_ns);
+        s->needed_ns = cb_min(s->needed_ns, reply_needed_ns(s, now_ns));
+        return when_due(s, s->needed_ns + reply_limit_ns(s), WORK_CLOSE, now_ns);
     }
     if (j->phase == WORK_NO_JOB) {
         return next_while_idle(s, now_ns);
@@ -302,6 +316,7 @@ enum work_action work_slot_next(struct work_slot *s, uint64_t now_ns)
     if (action >= WORK_CONNECT) {
         s->request = action;
         s->sent_ns = now_ns;
+        s->needed_ns = reply_needed_ns(s, now_ns);
     } else if (action == WORK_CLOSE) {
         work_slot_on_close(s, now_ns);
     } else if (action == WORK_START) {

@@ -89,6 +89,7 @@ struct work_slot {
     struct work_output output;
     bool is_connected, has_given_up;
     enum work_action request; /* in flight; WORK_WAIT: none */
+    uint64_t needed_ns;       /* when the time limit of its reply begins */
     uint64_t sent_ns, retry_ns, wake_ns;
     struct work_slot_job job;
 };

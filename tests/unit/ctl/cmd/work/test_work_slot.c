@@ -74,6 +74,7 @@ struct world {
     uint64_t wait_max_ns;
     struct failures failures;
     bool has_job;
+    uint64_t ended_ns; /* when its job was ready for an outcome */
     /* What the slot was told about its current job: */
     uint64_t confirmed_ns, n_reserves;
     bool is_detached, knows_loss, has_run, has_failure, has_success;
@@ -426,16 +427,28 @@ static void update_deadline(struct world *w)
     w->command.deadline = d;
 }
 
-/* Only a touch reveals a cancelled job. Its late reply must not cost a long job its reservation. */
-static void check_touches(const struct world *w, enum work_action action)
+/* Only a touch reveals a cancelled job. Such touches must not move the time at which the slot
+ * gives up its connection: a minute after the TTR needed a touch, or the job an outcome. */
+static void check_touches(struct world *w, enum work_action action)
 {
-    if (!w->command.is_running || w->is_detached || w->knows_loss) {
+    if (w->command.is_running || (w->has_success && w->output.is_unwritten)) {
+        w->ended_ns = NEVER;
+    } else {
+        w->ended_ns = cb_min(w->ended_ns, w->now_ns);
+    }
+    if (w->is_detached || w->knows_loss) {
         return;
     }
-    if (action == WORK_WAIT && w->request.action == WORK_WAIT) {
-        check(w, w->slot.wake_ns <= w->confirmed_ns + 10 * S, "notices-cancellation");
-    } else if (action == WORK_CLOSE && w->request.is_touch) {
-        check(w, w->now_ns >= w->confirmed_ns + ttr_ns(w) / 3 + 60 * S, "survives-stall");
+    if (w->request.action == WORK_WAIT) {
+        check(w,
+              !w->command.is_running || action != WORK_WAIT ||
+                  w->slot.wake_ns <= w->confirmed_ns + 10 * S,
+              "notices-cancellation");
+    } else if (w->request.is_touch) {
+        uint64_t needed_ns = cb_min(w->confirmed_ns + ttr_ns(w) / 3, w->ended_ns);
+        uint64_t limit_ns = cb_max(needed_ns, w->request.sent_ns) + 60 * S;
+        check(w, action != WORK_CLOSE || w->now_ns >= limit_ns, "survives-stall");
+        check(w, action != WORK_WAIT || w->slot.wake_ns <= limit_ns, "notices-silence");
     }
 }
 
