@@ -2,13 +2,15 @@
 """`coolbeans work` warns if its default for --tries overrides the tube's policy. It needs no access to the nodes."""
 
 import signal
+import subprocess
 
 from cbtest import testing
-from cbtest.cluster import Cluster
+from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.testing import check, equal, until
 from history import keep
 
 ADVICE = "--tries 0"
+FEW_FILES = 16
 
 
 def warns(c, tube, *flags, prefix="", **how):
@@ -53,5 +55,18 @@ def a_silent_node_does_not_stop_it(options):
         expect_warning(c, "mail", c.via_proxy)
 
 
+def the_read_leaves_no_trace(options):
+    with Cluster(options, "trace", nodes=1) as c, c.client() as client:
+        def run(*flags, files=1024):
+            client.put(b"x")
+            return subprocess.run(["prlimit", f"--nofile={files}", options.bin / "coolbeans", "work", "default",
+                                   c.via_proxy, *flags, "--", "sh", "-c", "env | cut -d= -f1; kill $PPID"],
+                                  capture_output=True, timeout=PATIENCE_S, check=True).stdout
+
+        without_read = run("--tries=3", files=FEW_FILES)
+        equal(run(), without_read, "the command's variables")
+        equal(run(files=FEW_FILES), without_read, "the output with too few descriptors for gRPC")
+
+
 if __name__ == "__main__":
-    testing.main([it_warns_of_max_attempts, a_silent_node_does_not_stop_it])
+    testing.main([it_warns_of_max_attempts, a_silent_node_does_not_stop_it, the_read_leaves_no_trace])

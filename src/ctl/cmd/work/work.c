@@ -50,13 +50,13 @@ static int serve(const struct cli *cli, struct work *w, const struct ctl_targets
         return errno;
     }
     work_signals_init(w->stop_fd);
+    ctl_rpc_shutdown(); /* its threads would not survive a fork */
     if (!cli_has_flag(cli, "tries") && work_policy_limits_attempts(w, cluster)) {
         work_output_log("warning: the policy of %s has max-attempts, but work itself buries a job "
                         "after %" PRIu64 " failures, before the policy can act; add "
                         "--tries 0 to leave that to the policy",
                         w->tube, w->tries);
     }
-    ctl_rpc_shutdown(); /* its threads would not survive the reaper's fork */
     int error = work_signals_leave_reaper();
     return error != 0 ? error : run_slots(w, o->parallel);
 }

@@ -1,6 +1,11 @@
 #include "ctl/cmd/work/work_policy.h"
 
+#include <errno.h>
+#include <signal.h>
 #include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "common/base/cb_namespace.h"
 #include "ctl/client/ctl_installed.h"
@@ -10,6 +15,8 @@
 
 /* Limits how long a silent proxy, or silent nodes, delay the first job. */
 #define TIMEOUT_MS 1000
+/* Limits the whole read. */
+#define READ_MAX_S 4
 
 /* Returns false if the server is no proxy, or the user's certificate is unusable. */
 static bool find_nodes(const struct work *w, struct ctl_targets *t, struct cb_buf *error)
@@ -63,7 +70,7 @@ static uint64_t max_attempts(const struct ctl_policies *all, struct cb_span tube
     return ctl_policies_source(all, tube, CB_POLICY_MAX_ATTEMPTS)->values[CB_POLICY_MAX_ATTEMPTS].n;
 }
 
-bool work_policy_limits_attempts(const struct work *w, const struct ctl_targets *cluster)
+static bool limits_attempts(const struct work *w, const struct ctl_targets *cluster)
 {
     struct cb_buf ignored = CB_BUF_NULL;
     struct ctl_targets of_proxy;
@@ -81,4 +88,32 @@ bool work_policy_limits_attempts(const struct work *w, const struct ctl_targets 
     ctl_policies_fini(&policies);
     cb_buf_fini(&ignored);
     return is_limited;
+}
+
+/* Makes a failure of this process silent, and ends it if it hangs. */
+static void confine_reader(void)
+{
+    sigset_t none;
+    if (freopen("/dev/null", "w", stderr) == NULL) {
+        _exit(1);
+    }
+    (void)prctl(PR_SET_DUMPABLE, 0);
+    (void)signal(SIGALRM, SIG_DFL);
+    CB_ASSERT(sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0);
+    (void)alarm(READ_MAX_S);
+}
+
+/* gRPC aborts or hangs if it lacks descriptors, threads or memory, and it changes the environment.
+ * A child process keeps all that from the worker and its commands. */
+bool work_policy_limits_attempts(const struct work *w, const struct ctl_targets *cluster)
+{
+    pid_t reader = fork();
+    if (reader == 0) {
+        confine_reader();
+        _exit(limits_attempts(w, cluster) ? 0 : 1);
+    }
+    int status = -1;
+    while (reader > 0 && waitpid(reader, &status, 0) < 0 && errno == EINTR) {
+    }
+    return status == 0;
 }

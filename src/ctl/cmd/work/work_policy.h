@@ -2,7 +2,7 @@
  * the policies, and a worker needs no access to them, so every failure is silent.
  *
  * Owns:     nothing.
- * Threads:  one; it blocks, for about a second if a server does not reply. */
+ * Threads:  the only one, since it forks. It blocks, for about a second if a server is silent. */
 #ifndef CB_CTL_CMD_WORK_WORK_POLICY_H
 #define CB_CTL_CMD_WORK_WORK_POLICY_H
 
