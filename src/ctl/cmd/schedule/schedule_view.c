@@ -39,7 +39,7 @@ static void append_time(struct cb_buf *out, const char *date, int64_t at_s)
     int64_t left_s = at_s - (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S);
     if (at_s == 0 || !isatty(STDOUT_FILENO)) {
         cb_buf_printf(out, "\t%s", date);
-    } else if (left_s >= 0) {
+    } else if (left_s > 0) {
         cb_buf_printf(out, "\tin %s", ctl_text_time((uint64_t)left_s * 1000).text);
     } else {
         cb_buf_printf(out, "\t%s ago", ctl_text_time((uint64_t)-left_s * 1000).text);
