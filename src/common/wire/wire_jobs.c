@@ -198,6 +198,7 @@ static const struct wire_field job_row_fields[] = {
     [26] = WIRE_FIELD(wire_job_row, is_behind),
     [27] = WIRE_FIELD(wire_job_row, place),
     [28] = WIRE_FIELD(wire_job_row, revision),
+    [29] = WIRE_FIELD(wire_job_row, edits),
 };
 static const struct wire_table job_row = WIRE_TABLE(job_row, job_row_fields, check_job_row);
 

@@ -107,7 +107,7 @@ struct wire_job_row {
     struct cb_span body;
     struct cb_span tube, origin, holder, holder_proxy, group;
     struct cb_span error; /* no part of the message: the tool adds it from the history */
-    uint64_t place, revision;
+    uint64_t place, revision, edits;
     bool is_behind;
     uint64_t due_age_ms, cause_ago_ms;
     WIRE_JOB_NUMBERS(X)

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
 
 static const char *const explanations[] = {
@@ -19,14 +20,15 @@ const char *ctl_failure_explain(uint32_t cause)
     return cb_cause_name(cause) != NULL ? explanations[cause] : NULL;
 }
 
-/* Without a policy's count, each reservation of a job that still failed was an attempt. Laravel
- * counts in the same way. */
+/* Without a policy's count, each run of a job that still failed was an attempt. Laravel counts in
+ * the same way. */
 static uint64_t attempts_of(const struct wire_job_row *job)
 {
+    uint64_t runs = cb_excess(job->reserves, job->edits);
     if (job->attempts > 0 || job->cause == CB_CAUSE_CONNECTION_LOST) {
-        return job->attempts + (job->cause == CB_CAUSE_BURY && job->reserves > job->attempts);
+        return job->attempts + (job->cause == CB_CAUSE_BURY && runs > job->attempts);
     }
-    return job->condition != CB_CONDITION_NONE ? job->reserves : 0;
+    return job->condition != CB_CONDITION_NONE ? runs : 0;
 }
 
 uint32_t ctl_failure_body_bytes(const struct wire_tube_row *tube)

@@ -213,6 +213,9 @@ json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
 #define X(number, name) ctl_json_set_number(object, #name, job->name);
     WIRE_JOB_NUMBERS(X)
 #undef X
+    if (job->edits > 0) {
+        ctl_json_set_number(object, "edits", job->edits);
+    }
     ctl_json_set(object, "state", json_string(ctl_text_state(job->state)));
     const char *failure = cb_failure_name(job->failure);
     ctl_json_set(object, "last_failure", failure != NULL ? json_string(failure) : json_null());

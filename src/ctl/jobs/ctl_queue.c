@@ -353,6 +353,7 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
         job->row.cause = page.jobs[0].cause;
         job->row.cause_ago_ms = page.jobs[0].cause_ago_ms;
         job->row.revision = page.jobs[0].revision;
+        job->row.edits = page.jobs[0].edits;
     }
     if (ok && page.n_jobs > 0 && page.jobs[0].id == job->row.id && page.jobs[0].group.len > 0) {
         query.group_len = cb_group_name(page.jobs[0].group, query.group).len;

@@ -440,6 +440,7 @@ static bool add_job(void *data, const struct jsm_job_view *job)
         .buries = job->buries,
         .kicks = job->kicks,
         .revision = job->revision,
+        .edits = job->extras.edits,
         .size = job->body.len,
         .body = take_body(p, job, q->body_bytes),
         .attempts = job->attempts,

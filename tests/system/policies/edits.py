@@ -48,6 +48,18 @@ def it_spans_a_failover_and_a_restart(options):
         equal(steps, ["deleted-by-other"], "the end of a job that its editor has cancelled")
 
 
+def the_tool_omits_it_from_the_attempts(options):
+    with Cluster(options, "tool", nodes=1) as c, c.client() as client:
+        for keys in [], ["max-attempts=3"]:
+            set_policy(c, *keys)
+            job = client.put(b"x", delay=LONGEST)
+            for _ in range(2):
+                client.release(client.reserve_job(job)[0], delay=LONGEST)
+            client.bury(client.reserve_job(job)[0])
+            shown = c.tool.json("show", job, c.via_nodes)
+            equal([shown["failure"]["attempts"], shown.get("edits")], [1, 2], f"attempts and edits with {keys}")
+
+
 def a_worker_by_id_uses_up_the_attempts(options):
     with Cluster(options, "by-id", nodes=1) as c, c.client() as client:
         set_policy(c, "max-attempts=3")
@@ -138,6 +150,7 @@ def an_older_cluster_gets_the_job_as_if_it_were_new(options):
 if __name__ == "__main__":
     p = testing.parser(__doc__)
     p.add_argument("--make", action="store_true")
-    testing.main([it_spans_a_failover_and_a_restart, a_worker_by_id_uses_up_the_attempts,
-                  work_dead_letters_after_a_lost_connection, a_backup_holds_the_right, a_redrive_needs_no_newer_format,
-                  the_stored_backup_restores, an_older_cluster_gets_the_job_as_if_it_were_new], testing.parse(p))
+    testing.main([it_spans_a_failover_and_a_restart, the_tool_omits_it_from_the_attempts,
+                  a_worker_by_id_uses_up_the_attempts, work_dead_letters_after_a_lost_connection,
+                  a_backup_holds_the_right, a_redrive_needs_no_newer_format, the_stored_backup_restores,
+                  an_older_cluster_gets_the_job_as_if_it_were_new], testing.parse(p))
