@@ -96,16 +96,21 @@ void jsm_group_may_resume(struct jsm_group *g, bool was_retry)
 
 /* ---- spared jobs, which the index of `expire` needs back later ---- */
 
+/* An attach visits no group, so jobs behind a detached holder wait in a list that it can return at
+ * once. */
+static struct cb_list *list_of_spared(struct jsm_group *g)
+{
+    const struct jsm_job *first = jsm_group_first(g);
+    return first != NULL && has_detached_holder(first)
+               ? &g->tube->machine->all_groups->behind_detached
+               : &g->spared;
+}
+
 void jsm_group_set_aside(const struct jsm_job *j)
 {
     struct jsm_member *member = jsm_member_of(j);
-    const struct jsm_job *first = jsm_group_first(member->group);
     cb_list_remove(&member->spared);
-    /* An attach visits no group, so these wait in a list that it can return at once. */
-    cb_list_push_back(first != NULL && has_detached_holder(first)
-                          ? &j->tube->machine->all_groups->behind_detached
-                          : &member->group->spared,
-                      &member->spared);
+    cb_list_push_back(list_of_spared(member->group), &member->spared);
 }
 
 void jsm_groups_review_detached(struct jsm *m)
@@ -116,10 +121,14 @@ void jsm_groups_review_detached(struct jsm *m)
 void jsm_group_return_spared(struct jsm_group *g)
 {
     const struct jsm_group_rules *rules = &g->tube->groups->rules;
-    if (!cb_list_is_empty(&g->spared) &&
-        (!rules->is_ordered ||
-         (rules->expires_all && (g->first.len == 0 || !stalls(jsm_group_first(g)))))) {
+    if (cb_list_is_empty(&g->spared)) {
+        return;
+    }
+    if (!rules->is_ordered ||
+        (rules->expires_all && (g->first.len == 0 || !stalls(jsm_group_first(g))))) {
         cb_list_move_all(&g->tube->machine->all_groups->returned, &g->spared);
+    } else if (list_of_spared(g) != &g->spared) { /* the stall has a new reason */
+        cb_list_move_all(list_of_spared(g), &g->spared);
     }
 }
 

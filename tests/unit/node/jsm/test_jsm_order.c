@@ -225,6 +225,20 @@ static void time_counts_if_that_proxy_returns(void **state)
     jsm_script_run(*state, "tube default ready=0 reserved=1");
 }
 
+static void time_counts_if_the_proxy_of_a_new_first_job_returns(void **state)
+{
+    begin(*state, POLICY(ORDERED, KEY(EXPIRE) = N(10)));
+    jsm_script_run(*state,
+        PUT("[1]") PUT("[1]") PUT("[1]") "c1> reserve-job 2; d1> reserve-job 1; d1> bury 1 0; +20");
+    expire_all(*state);
+    tell_of_p1(*state, JSM_ITEM_DETACHED);
+    jsm_script_run(*state, "d1> delete 1 => DELETED; tube default ready=1");
+    tell_of_p1(*state, JSM_ITEM_ATTACHED);
+    jsm_script_run(*state, "+10");
+    expire_all(*state);
+    jsm_script_run(*state, "tube default ready=0 reserved=1");
+}
+
 static void retries_do_not_extend_the_time_of_the_first_job(void **state)
 {
     begin(*state, POLICY(ORDERED, KEY(EXPIRE) = N(10)));
@@ -371,6 +385,7 @@ int main(void)
         TEST_WITHOUT_RELOAD(a_stalled_group_keeps_its_jobs_and_then_restarts_their_time),
         TEST_WITHOUT_RELOAD(a_crashed_proxy_stalls_the_group_before_its_session_ends),
         TEST_WITHOUT_RELOAD(time_counts_if_that_proxy_returns),
+        TEST_WITHOUT_RELOAD(time_counts_if_the_proxy_of_a_new_first_job_returns),
         TEST(retries_do_not_extend_the_time_of_the_first_job),
         TEST_WITHOUT_RELOAD(the_raise_restarts_the_time),
         TEST(a_newer_job_supersedes_a_retry_and_takes_its_urgency),
