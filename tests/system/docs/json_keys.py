@@ -68,11 +68,13 @@ def make_jobs(c, client):
     c.tool("pause", "ledger", "1h", "--group", "a", c.via_nodes)
     dead_letter = put(client, "mail", b"x")
     client.release(client.reserve_job(dead_letter)[0])
+    edited = client.put(b"later", delay=3600)
+    client.release(client.reserve_job(edited)[0], delay=7200)
     c.tool("schedule", "set", "daily", "--every", "1d", "--tube", "mail", "x", c.via_nodes)
     finished = int(c.tool.text("schedule", "run", "daily", c.via_nodes))
     client.delete(finished)
     until("the history", 60, lambda: c.tool.json("jobs", "--finished", c.via_nodes)["jobs"])
-    return blocker, *others, dead_letter, finished
+    return blocker, *others, dead_letter, edited, finished
 
 
 def every_key(options):
