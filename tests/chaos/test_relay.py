@@ -5,14 +5,16 @@ import contextlib
 import ctypes
 import hashlib
 import os
+import select
 import socket
 import threading
 import time
 
 from cbtest import lab
+from cbtest.testing import until
 from rig.relay import Relay
 
-PORT, LENGTH = 7000, 16 << 20
+PORT, PROBE_PORT, LENGTH = 7000, 7001, 16 << 20
 DATA = hashlib.shake_256(b"relay").digest(LENGTH)
 QUIET_S, LOST_S = 0.2, 5
 libc = ctypes.CDLL(None, use_errno=True)
@@ -51,9 +53,21 @@ class Pair:
         between = Relay(self.program, self.hosts["h1"], words)
         between.begin()
         try:
+            self.await_link()
             yield
         finally:
             between.end()
+        self.await_link()
+
+    def await_link(self):
+        """The kernel can enable a new port of the bridge some time after `ip` has exited."""
+        with self.socket("h1", socket.SOCK_DGRAM) as near, self.socket("h2", socket.SOCK_DGRAM) as far:
+            far.bind((self.hosts["h2"].address, PROBE_PORT))
+
+            def passes():
+                near.sendto(b"x", far.getsockname())
+                return select.select([far], [], [], QUIET_S)[0]
+            until("a packet through the link", LOST_S, passes)
 
     def ask(self, count):
         """That many packets at once: seconds until the first was there, their numbers in their order. A while after the
