@@ -28,8 +28,10 @@ static void try_filter(struct cb_span in, struct cb_span body)
 {
     struct ctl_filter f = {0};
     char *text = text_of(in);
+    /* The start of a longer body is no valid JSON, and can match all the same. */
+    bool is_whole = body.len % 2 == 0;
     if (ctl_filter_add_field(&f, text) == NULL &&
-        ctl_filter_matches(&f, body, body.len + body.len % 2, body)) {
+        ctl_filter_matches(&f, body, body.len + !is_whole, body) && is_whole) {
         CB_ASSERT(cb_json_path_find(body, cb_span(f.fields[0].path, f.fields[0].path_len)).len >
                       0 ||
                   ctl_payload_has_argument(body, cb_span_str(f.fields[0].text)));
