@@ -2,11 +2,13 @@
 """Schedules put the jobs that they describe, and survive export, backup, restore and recover."""
 
 import datetime
+import glob
 import json
 import pathlib
 import shutil
 import struct
 import subprocess
+import sys
 import time
 import uuid
 
@@ -37,6 +39,11 @@ def show(c, name):
 
 def seconds(text):
     return int(datetime.datetime.fromisoformat(text).timestamp())
+
+
+def fake_clock(offset):
+    return {"LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME": offset,
+            "FAKETIME_DONT_FAKE_MONOTONIC": 1, "ASAN_OPTIONS": "verify_asan_link_order=0"}
 
 
 def jobs_are_as_described(options):
@@ -110,6 +117,22 @@ def the_next_run_is_the_leaders(options):
         c.start("n1")
         until("the new time", 30, lambda: seconds(show(c, "s")["next"][0]) % 86400 == 9 * 3600)
         check("warning" not in other("schedule", "list").stderr, "a warning after the update")
+
+
+def the_column_chooses_the_tense_of_this_second(options):
+    def list_at(date):
+        clock = fake_clock(time.strftime("%F %T", time.gmtime(seconds(date))))
+        on_terminal = [sys.executable, "-c", "import pty, sys; pty.spawn(sys.argv[1:])",
+                       "env", "TZ=UTC", *(f"{name}={value}" for name, value in clock.items())]
+        return schedule(c, "list", prefix=on_terminal).stdout
+
+    with Cluster(options, "tense", nodes=1) as c:
+        schedule(c, "set", "s", "--cron=0 2 29 2 *", "--tube=t", "x")
+        check("in 0s" in list_at(show(c, "s")["next"][0]), "the next run is not ahead")
+        schedule(c, "set", "s", "--every=1s", "--tube=t", "x")
+        until("a run", 30, lambda: show(c, "s")["last_due"])
+        schedule(c, "pause", "s")
+        check("0s ago" in list_at(show(c, "s")["last_due"]), "the last run is not past")
 
 
 def a_file_holds_any_body(options):
@@ -241,4 +264,5 @@ def only_newer_schedules_need_format_5(options):
 
 if __name__ == "__main__":
     testing.main([jobs_are_as_described, the_next_run_is_the_leaders, a_file_holds_any_body, mistakes_change_nothing,
-                  a_file_within_the_limits_fits, they_survive_every_copy, only_newer_schedules_need_format_5])
+                  a_file_within_the_limits_fits, they_survive_every_copy, only_newer_schedules_need_format_5,
+                  the_column_chooses_the_tense_of_this_second])

@@ -2,19 +2,13 @@
 """Each due time has one job or is counted, through leader kills, with a wrong clock, and without zone files."""
 
 import datetime
-import glob
 import random
 import time
 
 from cbtest import testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, say, until
-from commands import schedule, seconds, show
-
-
-def fake_clock(offset):
-    return {"LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME": offset,
-            "FAKETIME_DONT_FAKE_MONOTONIC": 1, "ASAN_OPTIONS": "verify_asan_link_order=0"}
+from commands import fake_clock, schedule, seconds, show
 
 
 def every_second_through_leader_kills(options):

@@ -34,12 +34,12 @@ static const char *text_of(const json_t *object, const char *key)
 }
 
 /* A date would be cut off on a terminal of 80 columns. */
-static void append_time(struct cb_buf *out, const char *date, int64_t at_s)
+static void append_time(struct cb_buf *out, const char *date, int64_t at_s, bool is_next)
 {
     int64_t left_s = at_s - (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S);
     if (at_s == 0 || !isatty(STDOUT_FILENO)) {
         cb_buf_printf(out, "\t%s", date);
-    } else if (left_s > 0) {
+    } else if (left_s > 0 || (left_s == 0 && is_next)) {
         cb_buf_printf(out, "\tin %s", ctl_text_time((uint64_t)left_s * 1000).text);
     } else {
         cb_buf_printf(out, "\t%s ago", ctl_text_time((uint64_t)-left_s * 1000).text);
@@ -60,10 +60,10 @@ static void append_row(struct cb_buf *out,
         ctl_text_escape(out, s->cron, SIZE_MAX);
         cb_buf_printf(out, " %s", text_of(object, "zone"));
     }
-    append_time(out, text_of(object, "last_due"), row->progress.last_due_s);
+    append_time(out, text_of(object, "last_due"), row->progress.last_due_s, false);
     cb_buf_printf(out, "\t%s", text_of(object, "last_event"));
     append_time(out, next != NULL ? next : "paused",
-                next != NULL ? ctl_schedule_next_s(row, zones) : 0);
+                next != NULL ? ctl_schedule_next_s(row, zones) : 0, true);
     cb_buf_printf(out, "\t%s\n", text_of(object, "last_job_state"));
 }
 
