@@ -127,8 +127,11 @@ void jsm_group_return_spared(struct jsm_group *g)
     if (!rules->is_ordered ||
         (rules->expires_all && (g->first.len == 0 || !stalls(jsm_group_first(g))))) {
         cb_list_move_all(&g->tube->machine->all_groups->returned, &g->spared);
-    } else if (list_of_spared(g) != &g->spared) { /* the stall has a new reason */
-        cb_list_move_all(list_of_spared(g), &g->spared);
+        return;
+    }
+    struct cb_list *list = list_of_spared(g);
+    if (list != &g->spared) { /* the stall has a new reason */
+        cb_list_move_all(list, &g->spared);
     }
 }
 
