@@ -24,17 +24,27 @@ static void try_duration(struct cb_span in)
               (cb_duration_parse_ns(in, &ns) && ns == s * CB_NS_PER_S));
 }
 
+static void check_field(const struct ctl_filter *f, struct cb_span body)
+{
+    struct cb_span path = cb_span(f->fields[0].path, f->fields[0].path_len);
+    struct cb_span argument = cb_span_str(f->fields[0].text);
+    bool has_value = cb_json_path_find(body, path).len > 0;
+    bool matches = ctl_filter_matches(f, body, body.len, body);
+    CB_ASSERT(!matches || has_value || ctl_payload_has_argument(body, argument));
+
+    /* A list has only the start of a long body. A value that is cut there must not match. */
+    struct cb_span start = cb_span(body.ptr, body.len * 3 / 4);
+    if (ctl_filter_matches(f, start, body.len, start) && has_value) {
+        CB_ASSERT(matches || ctl_payload_has_argument(start, argument));
+    }
+}
+
 static void try_filter(struct cb_span in, struct cb_span body)
 {
     struct ctl_filter f = {0};
     char *text = text_of(in);
-    /* The start of a longer body is no valid JSON, and can match all the same. */
-    bool is_whole = body.len % 2 == 0;
-    if (ctl_filter_add_field(&f, text) == NULL &&
-        ctl_filter_matches(&f, body, body.len + !is_whole, body) && is_whole) {
-        CB_ASSERT(cb_json_path_find(body, cb_span(f.fields[0].path, f.fields[0].path_len)).len >
-                      0 ||
-                  ctl_payload_has_argument(body, cb_span_str(f.fields[0].text)));
+    if (ctl_filter_add_field(&f, text) == NULL) {
+        check_field(&f, body);
     }
     cb_free(text);
 }
