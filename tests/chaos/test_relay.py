@@ -60,7 +60,7 @@ class Pair:
         self.await_link()
 
     def await_link(self):
-        """The kernel can enable a new port of the bridge some time after `ip` has exited."""
+        """The tests count every packet, so they begin only when the new link has carried one."""
         with self.socket("h1", socket.SOCK_DGRAM) as near, self.socket("h2", socket.SOCK_DGRAM) as far:
             far.bind((self.hosts["h2"].address, PROBE_PORT))
 
