@@ -98,6 +98,7 @@ static void confine_reader(void)
         _exit(1);
     }
     (void)prctl(PR_SET_DUMPABLE, 0);
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)signal(SIGALRM, SIG_DFL);
     CB_ASSERT(sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0);
     (void)alarm(READ_MAX_S);
