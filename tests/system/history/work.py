@@ -5,11 +5,14 @@ import contextlib
 import os
 import pathlib
 import pty
+import select
 import signal
+import socket
 import subprocess
 import time
 
 from cbtest import testing
+from cbtest.beanstalk import parse_address
 from cbtest.cluster import Cluster
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
@@ -124,6 +127,30 @@ def it_stops_a_command_at_its_ttr(options):
             process.send_signal(signal.SIGCONT)
             starts(c, 2)
             equal(client.stats_job(job)["releases"], 0, "releases")
+
+
+def a_delete_does_not_wait_for_a_touch(options):
+    def relay_until(word):
+        """Returns the worker's first bytes with that word, and does not pass them on."""
+        while ready := select.select([worker, server], [], [], 30)[0]:
+            data = ready[0].recv(4096)
+            check(data, "a connection has closed")
+            if ready[0] is worker and word in data:
+                return data
+            (server if ready[0] is worker else worker).sendall(data)
+        raise testing.Failure(f"the worker did not send {word}")
+
+    with cluster(options, "stall") as (c, client), socket.create_server(("127.0.0.1", 0)) as relay:
+        client.put(b"x", ttr=15)
+        second = client.put(b"y", ttr=15)
+        with (working(c, WAITS, "--tries", 3, address=f"127.0.0.1:{relay.getsockname()[1]}"),
+              relay.accept()[0] as worker, socket.create_connection(parse_address(c.listen)) as server):
+            touch = relay_until(b"touch")
+            (c.dir / "go").touch()
+            server.sendall(touch + relay_until(b"delete"))
+            equal(relay_until(b"delete"), b"delete %d\r\n" % second, "the next delete")
+            starts(c, 2)
+            equal([count(client, state) for state in ("ready", "reserved")], [0, 1], "jobs")
 
 
 def it_leaves_no_process(options):
@@ -296,8 +323,8 @@ def a_prompt_fails(options):
 
 if __name__ == "__main__":
     testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_stops_a_command_at_its_ttr,
-                  it_leaves_no_process, a_failure_ends_its_helpers, background_work_outlives_a_success,
-                  failures_in_a_row_slow_it_down, each_failing_job_causes_one_wait,
+                  a_delete_does_not_wait_for_a_touch, it_leaves_no_process, a_failure_ends_its_helpers,
+                  background_work_outlives_a_success, failures_in_a_row_slow_it_down, each_failing_job_causes_one_wait,
                   each_try_causes_a_wait_beside_another_worker,
                   a_command_that_cannot_start_uses_no_try, a_job_that_kills_its_worker_is_buried,
                   a_stop_lets_the_job_finish, only_a_later_stop_kills, a_command_can_signal, a_prompt_fails])

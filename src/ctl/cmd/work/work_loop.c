@@ -23,7 +23,7 @@ struct loop {
     struct work *work;
     struct work_slot slot;
     struct beanstalk server;
-    unsigned n_replies; /* to the request in flight; the last one counts */
+    unsigned n_replies; /* to the requests in flight; the last one counts */
     bool takes_errors;
     char tube[CB_TUBE_NAME_MAX + 1]; /* as the listener names it */
     bool has_warned;                 /* that it cannot connect */
@@ -81,6 +81,7 @@ static bool name_tube(struct loop *l)
 static void connect_slot(struct loop *l)
 {
     struct beanstalk *p = &l->server;
+    l->n_replies = 0;
     const char *failure = beanstalk_connect(p, l->work->address, CONNECT_NS);
     bool ok = failure == NULL && name_tube(l) && find_out_about_errors(l) &&
               beanstalk_ask(p, "watch %s", l->tube) && beanstalk_expect(p, "WATCHING") &&
@@ -147,7 +148,7 @@ static void send_request(struct loop *l, enum work_action request)
                                            [WORK_DELETE] = "delete"};
     struct cb_buf out = CB_BUF_NULL;
     uint64_t pri = l->slot.job.stats.pri;
-    l->n_replies = 1;
+    l->n_replies++;
     if (request == WORK_RESERVE) {
         cb_buf_printf(&out, "reserve-with-timeout %d\r\n", WORK_RESERVE_S);
     } else if (request == WORK_HAND_BACK) {
@@ -221,9 +222,9 @@ static enum work_reply classify(const struct loop *l)
 static void receive_reply(struct loop *l)
 {
     bool ok = l->slot.request != WORK_WAIT || beanstalk_close(&l->server);
-    for (unsigned i = 0; ok && i < l->n_replies; i++) {
+    for (; ok && l->n_replies > 0; l->n_replies--) {
         ok = beanstalk_read(&l->server);
-        if (ok && l->slot.request == WORK_STATS && i + 1 < l->n_replies) {
+        if (ok && l->slot.request == WORK_STATS && l->n_replies > 1) {
             count_workers(l);
         }
     }

@@ -9,8 +9,9 @@
 /* A stop waits this long for a new reserve. To close on its reply would count against the job. */
 #define LAST_RESERVE_NS (500 * CB_NS_PER_MS)
 #define TOUCHES_PER_TTR 3
-/* Limits the time between touches, since only a touch reveals that a job was cancelled. */
-#define TOUCH_GAP_MAX_NS (10 * CB_NS_PER_S)
+/* Limits the time between touches, since only a touch reveals that a job was cancelled. An earlier
+ * touch would begin TCP's backoff earlier in an outage, and a TTR of 60 s would expire in it. */
+#define TOUCH_GAP_MAX_NS (20 * CB_NS_PER_S)
 /* Limits the time between SIGTERM and SIGKILL. */
 #define GRACE_NS (2 * CB_NS_PER_S)
 /* SIGKILL is due this long before the TTR expires, since it takes time to send. */
@@ -281,6 +282,9 @@ static enum work_action choose(struct work_slot *s, uint64_t now_ns)
     const struct work_slot_job *j = &s->job;
     if (must_drop_output(s) && !s->has_given_up) {
         return WORK_GIVE_UP;
+    }
+    if (s->request == WORK_TOUCH && j->outcome == WORK_DELETE && !is_in_progress(s)) {
+        return WORK_DELETE; /* once sent, it also takes effect if the connection closes first */
     }
     if (s->request != WORK_WAIT) {
         s->needed_ns = cb_min(s->needed_ns, reply_needed_ns(s, now_ns));

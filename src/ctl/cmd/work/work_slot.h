@@ -21,7 +21,8 @@ enum work_action {
     WORK_FINISH,  /* with the job; `outcome` and `is_confirmed` describe its end */
     WORK_GIVE_UP, /* drop all standard output, stop all slots, and exit with a failure */
     WORK_EXIT,
-    /* Requests. work_slot_on_reply or work_slot_on_close follows each. */
+    /* Requests. work_slot_on_reply or work_slot_on_close follows each. Only a delete can follow a
+     * touch that is in flight; the caller then drops the reply to the touch. */
     WORK_CONNECT,
     WORK_RESERVE,
     WORK_STATS,

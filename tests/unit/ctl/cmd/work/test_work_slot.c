@@ -442,9 +442,15 @@ static void check_touches(struct world *w, enum work_action action)
     if (w->request.action == WORK_WAIT) {
         check(w,
               !w->command.is_running || action != WORK_WAIT ||
-                  w->slot.wake_ns <= w->confirmed_ns + 10 * S,
+                  w->slot.wake_ns <= w->confirmed_ns + 20 * S,
               "notices-cancellation");
+        check(w,
+              !w->command.is_running || action != WORK_TOUCH ||
+                  w->now_ns >= w->confirmed_ns + cb_min(ttr_ns(w) / 3, 20 * S),
+              "no-early-touch");
     } else if (w->request.is_touch) {
+        check(w, action != WORK_WAIT || !w->has_success || w->output.is_unwritten,
+              "delete-follows-touch");
         uint64_t needed_ns = cb_min(w->confirmed_ns + ttr_ns(w) / 3, w->ended_ns);
         uint64_t limit_ns = cb_max(needed_ns, w->request.sent_ns) + 60 * S;
         check(w, action != WORK_CLOSE || w->now_ns >= limit_ns, "survives-stall");
