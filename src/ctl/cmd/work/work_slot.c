@@ -284,6 +284,7 @@ static enum work_action choose(struct work_slot *s, uint64_t now_ns)
         return WORK_GIVE_UP;
     }
     if (s->request == WORK_TOUCH && j->outcome == WORK_DELETE && !is_in_progress(s)) {
+        s->job.touched_ns = s->sent_ns; /* a stop must wait for the TTR that it may begin */
         return WORK_DELETE; /* once sent, it also takes effect if the connection closes first */
     }
     if (s->request != WORK_WAIT) {

@@ -558,9 +558,13 @@ static void run_slot(struct world *w)
         } else if (action == WORK_FINISH || action == WORK_EXIT) {
             check(w, !w->command.is_running, "stop-lets-finish");
             check(w, w->job.state != OURS || !w->slot.is_connected, "leaves-no-job-reserved");
-            check(w, !w->has_success || w->knows_loss || w->slot.is_stopping, "success-is-deleted");
+            bool may_give_up = w->slot.is_stopping && w->now_ns >= w->confirmed_ns + ttr_ns(w);
+            check(w, !w->has_success || w->knows_loss || may_give_up, "success-is-deleted");
             w->has_success = w->has_job = false;
         } else {
+            if (w->request.action == WORK_TOUCH) { /* its reply is dropped, so it may have worked */
+                w->confirmed_ns = w->request.sent_ns;
+            }
             w->request = (struct request){.action = action,
                                           .sent_ns = w->now_ns,
                                           .apply_ns = w->now_ns + latency_ns(w),
