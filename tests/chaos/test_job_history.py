@@ -94,6 +94,11 @@ class Records(unittest.TestCase):
         self.assertFalse(agrees(record(body_base64=""), since_s=9))
         self.assertFalse(agrees(record(timeline=[*SECOND, SECOND[2]]), since_s=20))
 
+    def test_put_that_the_member_dates_after_its_claim(self):
+        self.assertFalse(agrees(record(put_ms=20_100, body_base64=""), since_s=20))
+        self.assertTrue(agrees(record(put_ms=20_600, timeline=SECOND, end="unknown"), since_s=20))
+        self.assertFalse(agrees(record(put_ms=21_100, timeline=SECOND, end="unknown"), since_s=20))
+
 
 if __name__ == "__main__":
     unittest.main()

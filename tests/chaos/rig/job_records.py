@@ -11,6 +11,9 @@ BODY_BYTES = 4096
 NEVER = float("inf")
 # The times of one listing come from several replies, and each has converted the cluster's clock to the wall clock.
 JITTER_MS = 50
+# A member that catches up can read the cluster's clock half a second late. It dates the puts in a later gap by that
+# reading, so they can seem to follow its claim.
+GAP_ERROR_MS = 1000
 CLOCK_ERROR_MS = 300  # as in verdict.py
 STEP_OF = {"release": "released", "bury": "buried", "delete": "deleted"}
 INTERRUPTIONS = {"timed-out", "disconnected", "connection-lost"}
@@ -211,7 +214,8 @@ class Comparison:
             self.omissions[job] = why
         # The cluster's clock stands still during an outage, so earlier times are shown too late, also the claim.
         # A put that the member itself dates after its claim gives the closer limit.
-        if record["put_ms"] > self.since_ms + JITTER_MS:
+        has_put = record["timeline"][0]["step"] == "put"
+        if record["put_ms"] > self.since_ms + (JITTER_MS if has_put else GAP_ERROR_MS):
             self.since_ns = min(self.since_ns, self.seen.put_of(job).answered)
 
     def finish(self):
