@@ -18,6 +18,9 @@ from cbtest.testing import check
 SECTOR = 512
 # ext4's superblock has one checksum for two sectors. The kernel does not mount a torn one, so no program gets to run.
 WITHIN_SUPERBLOCK = 1536
+# Linux 6.1 also refuses a torn commit block of ext4's journal. Later kernels go by its first sector, so to a program
+# the block is either written or not. This is its magic number and its type.
+JOURNAL_COMMIT = struct.pack(">II", 0xC03B3998, 2)
 FLUSH_S = 0.005  # a reply that does not wait for its flush has this long to reach its client
 # The numbers of the NBD protocol.
 REQUEST, REPLY, REPLY_MAGIC = struct.Struct(">IHHQQI"), struct.Struct(">IIQ"), 0x67446698
@@ -44,6 +47,8 @@ def apply(path, writes):
 
 
 def sectors(offset, data):
+    if data.startswith(JOURNAL_COMMIT):
+        return [(offset, data)]
     starts = [at for at in range(0, len(data), SECTOR) if at == 0 or offset + at != WITHIN_SUPERBLOCK]
     return [(offset + at, data[at:end]) for at, end in zip(starts, [*starts[1:], len(data)])]
 
