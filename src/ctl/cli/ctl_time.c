@@ -14,6 +14,7 @@
 #define UNIX_TIME_MIN 1000000000
 #define UNIX_TIME_END 10000000000 /* a longer number is milliseconds, or a date with a time */
 #define YEAR_2101_MS UINT64_C(4133980800000)
+#define CLOCK_SKEW_MS 60000
 
 /* Returns the earlier or the later moment of a local time, which differ in an hour that repeats. */
 static time_t local_time(struct tm fields, bool is_end)
@@ -64,7 +65,8 @@ static bool read_date(const char *text, bool is_end, uint64_t *ms)
         bool is_compact = formats[i][1] == 'Y';
         fields = (struct tm){0};
         const char *rest = strptime(text, formats[i], &fields);
-        if (rest != NULL &&
+        /* In 2026-03-01-14:30, a time of day would be taken for a zone. */
+        if (rest != NULL && (rest[0] != '-' || strcmp(formats[i], "%F") != 0) &&
             (!is_compact || (strlen(text) == 8 && rest[0] == '\0' && fields.tm_year >= 100)) &&
             read_rest(rest, fields, i < 2, is_end, ms)) {
             return true;
@@ -118,17 +120,33 @@ bool ctl_time_read(const char *text, bool is_end, uint64_t *ms, struct cb_buf *e
     return true;
 }
 
+struct ctl_date ctl_time_format(uint64_t ms)
+{
+    const time_t seconds = (time_t)(ms / 1000);
+    struct tm fields = {0};
+    struct ctl_date date = {""};
+    (void)localtime_r(&seconds, &fields);
+    (void)strftime(date.text, sizeof(date.text), fields.tm_gmtoff == 0 ? "%F %T UTC" : "%F %T %z",
+                   &fields);
+    return date;
+}
+
+void ctl_time_warn_if_future(struct cb_buf *out, const char *option, uint64_t ms, uint64_t now_ms)
+{
+    if (ms > now_ms + CLOCK_SKEW_MS) {
+        cb_buf_printf(out,
+                      "warning: %s was read as %s, which is %s in the future; for another zone, "
+                      "add one such as +01:00\n",
+                      option, ctl_time_format(ms).text, ctl_text_time(ms - now_ms).text);
+    }
+}
+
 static bool fail_as_ambiguous(uint64_t number, uint64_t at_ms, struct cb_buf *error)
 {
-    const time_t seconds = (time_t)(at_ms / 1000);
-    struct tm fields = {0};
-    char date[40];
-    (void)localtime_r(&seconds, &fields);
-    (void)strftime(date, sizeof(date), "%F %T %z", &fields);
     return CB_FAIL(error,
                    "%" PRIu64 " can be a time or a duration; write '%s' for the time, or %" PRIu64
                    "s for the duration",
-                   number, date, number);
+                   number, ctl_time_format(at_ms).text, number);
 }
 
 bool ctl_time_read_age(const char *text, struct ctl_age *out, struct cb_buf *error)

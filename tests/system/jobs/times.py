@@ -2,6 +2,7 @@
 """--since and --until select by the last failure, and --older-than and --newer-than by the put."""
 
 import datetime
+import json
 import time
 
 from cbtest import releases, testing
@@ -100,6 +101,24 @@ def a_job_that_fails_again_during_the_prompt(options):
         equal(listed(tool, "mail"), jobs[:1], "the remaining jobs")
 
 
+def a_time_is_shown_as_it_was_read(options):
+    with Cluster(options, "zones", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_proxy, TZ="JST-9")
+        until("feature level 9", 30, lambda: c.status("n1")["level"] >= 9)
+        job = put(client, "mail")
+        client.reserve_job(job)
+        client.bury(job)
+        for option, jobs in ("--since", []), ("--until", [job]), ("--older-than", [job]):
+            done = tool("jobs", "mail", "--failed", option, "2099-03-01 14:30", "--json")
+            equal([j["id"] for j in json.loads(done.stdout)["jobs"]], jobs, f"the jobs of a future {option}")
+            equal(done.stderr.count("2099-03-01 14:30:00 +0900"), 1, f"the warnings for {option}")
+        for end in "today", "0", int(time.time()) + 5:
+            equal(tool("jobs", "mail", "--failed", "--until", end).stderr, "", f"the warning for --until {end}")
+        prompt = tool("clear", "mail", "--failed", "--since=2020-01-01 00:00Z", "--newer-than=2019-01-01", code=1)
+        for shown in "2020-01-01 09:00:00 +0900", "2019-01-01 00:00:00 +0900":
+            check(shown in prompt.stderr, f"the prompt lacks {shown}: {prompt.stderr}")
+
+
 def a_backup_has_only_the_times_of_puts(options):
     with Cluster(options, "unknown", nodes=1) as c, c.client() as client:
         tool, backup = c.tool.using(c.via_nodes), c.dir / "backup"
@@ -121,4 +140,4 @@ def a_backup_has_only_the_times_of_puts(options):
 
 if __name__ == "__main__":
     testing.main([by_the_last_failure, under_older_leaders, a_job_that_fails_again_during_the_prompt,
-                  a_backup_has_only_the_times_of_puts])
+                  a_time_is_shown_as_it_was_read, a_backup_has_only_the_times_of_puts])

@@ -69,6 +69,18 @@ parse_period(struct cli *cli, const struct selection_options *o, struct ctl_sele
                                 "add --failed or --retrying");
 }
 
+/* A refusal would break a script that passes tomorrow as the end. */
+static void warn_of_future_times(const struct ctl_filter *f)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    uint64_t now_ms = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_MS;
+    ctl_time_warn_if_future(&text, "--since", f->failed.since_ms, now_ms);
+    ctl_time_warn_if_future(&text, "--until", f->failed.until_ms, now_ms);
+    ctl_time_warn_if_future(&text, "--older-than", f->put.until_ms, now_ms);
+    fprintf(stderr, "%.*s", CTL_TEXT(cb_buf_span(&text)));
+    cb_buf_fini(&text);
+}
+
 bool selection_parse(struct cli *cli,
                      const struct selection_options *o,
                      const char *tube,
@@ -98,9 +110,13 @@ bool selection_parse(struct cli *cli,
             return CB_FAIL(error, "': %s", why);
         }
     }
-    return (tube == NULL || ctl_text_check_tube(tube, error)) &&
-           (o->state == NULL || ctl_text_read_state(o->state, &out->state, error)) &&
-           parse_age(cli, o, out) && parse_period(cli, o, out);
+    bool ok = (tube == NULL || ctl_text_check_tube(tube, error)) &&
+              (o->state == NULL || ctl_text_read_state(o->state, &out->state, error)) &&
+              parse_age(cli, o, out) && parse_period(cli, o, out);
+    if (ok) {
+        warn_of_future_times(&out->filter);
+    }
+    return ok;
 }
 
 bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s)
@@ -147,6 +163,16 @@ bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s)
 
 /* ---- an action ---- */
 
+static void print_period(const char *event, struct ctl_period p)
+{
+    if (p.since_ms != 0) {
+        fprintf(stderr, "They %s after %s.\n", event, ctl_time_format(p.since_ms).text);
+    }
+    if (p.until_ms != 0) {
+        fprintf(stderr, "They %s before %s.\n", event, ctl_time_format(p.until_ms).text);
+    }
+}
+
 static bool is_confirmed(struct cli *cli, const struct ctl_selection *s, const struct ctl_action *a)
 {
     fprintf(stderr, "This deletes %" PRIu64 " %s job%s of %s%s.\n", a->count,
@@ -158,6 +184,8 @@ static bool is_confirmed(struct cli *cli, const struct ctl_selection *s, const s
             s->filter.group != NULL || s->filter.has_time || ctl_filter_needs_bodies(&s->filter)
                 ? ", matching the selection"
                 : "");
+    print_period("were first put", s->filter.put);
+    print_period("last failed", s->filter.failed);
     if (s->condition != CB_CONDITION_RETRYING && a->dead_letters + a->retrying > 0) {
         fprintf(stderr, "That includes %" PRIu64 " dead letter%s and %" PRIu64 " retrying job%s.\n",
                 a->dead_letters, ctl_text_plural(a->dead_letters), a->retrying,

@@ -12,6 +12,7 @@
 
 #define MARCH_1_MS UINT64_C(1772323200000) /* 2026-03-01T00:00:00Z */
 #define HOUR_MS UINT64_C(3600000)
+#define BERLIN "CET-1CEST,M3.5.0,M10.5.0/3"
 
 /* Returns 0 if the text is refused. */
 static uint64_t read_ms(const char *text, bool is_end)
@@ -125,6 +126,52 @@ static void a_number_that_is_a_time_is_no_age(void **state)
     cb_buf_fini(&error);
 }
 
+static void a_time_of_day_is_no_zone_and_no_date(void **state)
+{
+    (void)state;
+    assert_int_equal(read_ms("2026-03-01-09:30", false), 0);
+    assert_int_equal(read_ms("2026-03-01-09", false), 0);
+    assert_int_equal(read_ms("09:30", false), 0);
+    assert_int_equal(read_ms("2026-03-01 -05:00", false), MARCH_1_MS + 5 * HOUR_MS);
+    assert_int_equal(read_ms("2026-03-01T00:00-05:00", false), MARCH_1_MS + 5 * HOUR_MS);
+}
+
+static void use_zone(const char *zone)
+{
+    (void)setenv("TZ", zone, 1);
+    tzset();
+}
+
+static void a_shown_time_means_the_same_in_every_zone(void **state)
+{
+    (void)state;
+    static const char *const zones[] = {"UTC0", "NST3:30", BERLIN};
+    const uint64_t repeated_ms = read_ms("2026-10-25 01:30Z", false);
+    for (size_t i = 0; i < sizeof(zones) / sizeof(zones[0]); i++) {
+        use_zone(zones[i]);
+        const struct ctl_date shown = ctl_time_format(repeated_ms);
+        use_zone(BERLIN);
+        assert_int_equal(read_ms(shown.text, false), repeated_ms);
+    }
+}
+
+static void only_a_time_beyond_clock_skew_gets_a_warning(void **state)
+{
+    (void)state;
+    const uint64_t quiet[] = {0, MARCH_1_MS - HOUR_MS, MARCH_1_MS, MARCH_1_MS + 60000,
+                              read_ms("2026-03-01", true)};
+    struct cb_buf out = CB_BUF_NULL;
+    for (size_t i = 0; i < sizeof(quiet) / sizeof(quiet[0]); i++) {
+        ctl_time_warn_if_future(&out, "--until", quiet[i], MARCH_1_MS);
+    }
+    assert_int_equal(cb_buf_len(&out), 0);
+    ctl_time_warn_if_future(&out, "--until", MARCH_1_MS + 61000, MARCH_1_MS);
+    cb_buf_append(&out, "", 1);
+    assert_non_null(strstr((char *)out.base, "--until"));
+    assert_non_null(strstr((char *)out.base, "2026-03-01 01:01:01 +0100"));
+    cb_buf_fini(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -134,8 +181,10 @@ int main(void)
         cmocka_unit_test(impossible_times_are_refused),
         cmocka_unit_test(an_age_is_a_duration_or_a_written_date),
         cmocka_unit_test(a_number_that_is_a_time_is_no_age),
+        cmocka_unit_test(a_time_of_day_is_no_zone_and_no_date),
+        cmocka_unit_test(a_shown_time_means_the_same_in_every_zone),
+        cmocka_unit_test(only_a_time_beyond_clock_skew_gets_a_warning),
     };
-    (void)setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
-    tzset();
+    use_zone(BERLIN);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
