@@ -26,9 +26,11 @@
 #define VERSION_LEVEL_7 5
 #define VERSION_GATES 6
 #define VERSION_EDITS 7
+#define VERSION_MOVES 8
 #define LEVEL_OF_NEWER_POLICIES 6
 #define LEVEL_OF_GATES 8
 #define LEVEL_OF_EDITS 9
+#define LEVEL_OF_MOVES 10
 /* A part ends with the job that takes it beyond this. */
 #define PART_SIZE (256 * CB_KIB)
 /* Bounds what a damaged length can make a reader allocate. */
@@ -56,6 +58,9 @@ static uint8_t version_of_contents(const struct file *f)
 {
     if (!f->has_notes) {
         return VERSION_PLAIN;
+    }
+    if (f->level >= LEVEL_OF_MOVES) {
+        return VERSION_MOVES;
     }
     if (f->level >= LEVEL_OF_GATES) {
         return f->level >= LEVEL_OF_EDITS ? VERSION_EDITS : VERSION_GATES;
@@ -306,12 +311,12 @@ static bool read_magic(struct file *f)
     f->stated_version = cb_load_le(start + MAGIC_LEN, 4);
     cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
-    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_EDITS) ||
+    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_MOVES) ||
            CB_FAIL(f->error,
                    "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12: it has "
                    "backup format %" PRIu64 ", and release " CB_VERSION " reads formats 1 to %d; "
                    "use the release that made the backup",
-                   f->name, f->stated_version, VERSION_EDITS);
+                   f->name, f->stated_version, VERSION_MOVES);
 }
 
 static bool read_part(struct file *f, struct cb_reader *out)
@@ -430,7 +435,8 @@ static bool read_end(struct file *f)
         (f->stated_version == VERSION_SCHEDULES && !f->has_schedules) ||
         (f->stated_version == VERSION_LEVEL_7 && f->level <= LEVEL_OF_NEWER_POLICIES) ||
         (f->stated_version == VERSION_GATES && f->level < LEVEL_OF_GATES) ||
-        (f->stated_version == VERSION_EDITS && f->level < LEVEL_OF_EDITS)) {
+        (f->stated_version == VERSION_EDITS && f->level < LEVEL_OF_EDITS) ||
+        (f->stated_version == VERSION_MOVES && f->level < LEVEL_OF_MOVES)) {
         return CB_FAIL(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
     }
     return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");

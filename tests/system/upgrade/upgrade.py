@@ -16,7 +16,7 @@ from cbtest.testing import check, equal, say, until
 PUT_MAX_S = 2
 FOLLOWS_S = 30
 PROXIES = 2
-LEVEL = 9  # of the present programs
+LEVEL = 10  # of the present programs
 # commit: (its feature level, its exit status on a newer data directory)
 RELEASES = {releases.FIRST: (1, 1), releases.SECOND: (2, 78)}
 DAY_S = 86400
