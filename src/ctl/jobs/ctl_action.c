@@ -68,6 +68,15 @@ static bool may_hold_newer_put(const struct listing *l, const struct wire_job_ro
             ctl_policies_have(&l->policies, tube, CB_POLICY_UNIQUE));
 }
 
+/* A put that matches a job changes neither its age nor the time of its failure, so a selection by
+ * time can include newer work. To run that work does no harm if it has also failed. */
+static bool spares_newer_puts(const struct ctl_action *a, const struct ctl_filter *f)
+{
+    bool is_by_age = f->min_age_ms != 0 || f->age_below_ms != 0 || ctl_period_is_set(f->put);
+    bool only_retries = a->op == CB_OP_JOB_KICK || a->op == CB_OP_REDRIVE;
+    return f->has_time && (!only_retries || is_by_age || !ctl_period_is_set(f->failed));
+}
+
 static void choose(void *data, const struct wire_job_row *job)
 {
     const struct listing *l = data;
@@ -82,7 +91,7 @@ static void choose(void *data, const struct wire_job_row *job)
         return;
     }
     bool can_change = jobs_can_change(op_for(a, job), job);
-    if (can_change && s->filter.has_time && !has_left && may_hold_newer_put(l, job)) {
+    if (can_change && spares_newer_puts(a, &s->filter) && !has_left && may_hold_newer_put(l, job)) {
         a->with_key++;
     } else if (can_change) {
         add(a, job, s->tube,

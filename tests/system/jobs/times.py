@@ -78,6 +78,27 @@ def by_the_last_failure(options, release=None):
               {"deleted": 2, "selected_recent": 1}, "the result by age")
 
 
+def unique_jobs_are_retried_by_time(options):
+    with Cluster(options, "unique", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_proxy)
+        until("`unique` exists", 60, lambda: tool("policy", "set", "x", "group=json:a", code=None).returncode == 0)
+        tool("policy", "set", "*", "unique=body")
+        tool("policy", "set", "mail", "max-attempts=1", "dead-letter=dead")
+        failed, matched, letter = put(client, "index", b"1"), put(client, "index", b"2"), put(client, "mail")
+        for job in failed, matched, letter:
+            client.reserve_job(job)
+            client.release(job, delay=LONG_S)
+        equal(put(client, "index", b"2"), matched, "the id of the duplicate")
+
+        retrying, dead = ("index", "--retrying", "--since", "1h"), ("mail", "--failed", "--since", "1h")
+        equal(tool.json("bury", *retrying), {"buried": 0, "skipped_unique": 1}, "a bury")
+        equal(tool.json("clear", *dead, "-y"), {"deleted": 0, "skipped_unique": 1}, "a clear")
+        equal(tool.json("kick", *retrying, "--newer-than", "1h"), {"kicked": 0, "skipped_unique": 1}, "a kick by age")
+        equal(tool.json("kick", *retrying), {"kicked": 1}, "a kick by the last failure")
+        equal(listed(tool, "index", "--state", "ready"), [failed], "the kicked jobs")
+        equal(tool.json("redrive", *dead), {"redriven": 1}, "a redrive by the last failure")
+
+
 def under_older_leaders(options):
     for release in releases.FOURTH, releases.FIFTH, releases.SIXTH, releases.SEVENTH:
         by_the_last_failure(options, release)
@@ -139,5 +160,6 @@ def a_backup_has_only_the_times_of_puts(options):
 
 
 if __name__ == "__main__":
-    testing.main([by_the_last_failure, under_older_leaders, a_job_that_fails_again_during_the_prompt,
+    testing.main([by_the_last_failure, unique_jobs_are_retried_by_time, under_older_leaders,
+                  a_job_that_fails_again_during_the_prompt,
                   a_time_is_shown_as_it_was_read, a_backup_has_only_the_times_of_puts])
