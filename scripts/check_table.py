@@ -19,7 +19,7 @@ Paths = tuple[str, ...]
 PRODUCT = ("src", "proto", "cmake", "deploy", "scripts", "CMakeLists.txt", "CMakePresets.json", "LICENSE",
            ".gitattributes", ".gitignore", ":!scripts/check_table.py", ":!scripts/release*", ":!scripts/hunt*")
 MANUAL = ("docs", "README.md")
-SUPPORT = ("tests/CMakeLists.txt", "tests/run", "tests/support", "tests/history")
+SUPPORT = ("tests/CMakeLists.txt", "tests/releases.txt", "tests/run", "tests/support", "tests/history")
 DAEMON_SUPPORT = ("tests/system/CMakeLists.txt", "tests/system/resources/slow_disk.c", "tests/system/laravel/app.php",
                   "tests/system/resources/CMakeLists.txt", "docs/read_backup.py")
 NODE_CLIENTS = "tests/system/protocol/clients/node"

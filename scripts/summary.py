@@ -13,6 +13,7 @@ import io
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -52,7 +53,8 @@ def has_client_libraries():
 def has_first_release():
     """Whose programs upgrades are tested with; a shallow clone has it not."""
     here = pathlib.Path(__file__).resolve().parents[1]
-    run = output_of("git", "-C", here, "-c", "safe.directory=*", "cat-file", "-e", "29a3497^{commit}")
+    first = re.search(r"^0\.1\.0 +(\w+)", (here / "tests/releases.txt").read_text(), re.M)[1]
+    run = output_of("git", "-C", here, "-c", "safe.directory=*", "cat-file", "-e", first + "^{commit}")
     return run is not None and run.returncode == 0
 
 

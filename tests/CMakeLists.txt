@@ -6,6 +6,14 @@ set(CB_TESTS_DIR ${CMAKE_CURRENT_SOURCE_DIR})
 find_program(CB_PYTHON3 python3 HINTS /usr/bin REQUIRED)
 set(CB_PYTHON env CBTEST_PYTHON=${CB_PYTHON3} ${CB_TESTS_DIR}/run)
 
+# The versions of releases.txt, and their different feature levels.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
+file(STRINGS releases.txt cb_release_rows REGEX "^[0-9]")
+list(TRANSFORM cb_release_rows REPLACE " .*" "" OUTPUT_VARIABLE CB_RELEASES)
+list(TRANSFORM cb_release_rows REPLACE ".* " "" OUTPUT_VARIABLE CB_RELEASED_LEVELS)
+list(REMOVE_DUPLICATES CB_RELEASED_LEVELS)
+list(GET CB_RELEASES -1 CB_LAST_RELEASE)
+
 # What the others link comes first.
 set(cb_test_folders support history)
 file(GLOB_RECURSE cb_unit_lists CONFIGURE_DEPENDS RELATIVE ${CB_TESTS_DIR}

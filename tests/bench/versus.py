@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares this build with an earlier commit, in one run: short loads, one after the other in turns.
 
-    tests/run tests/bench/versus.py --bin build/release/bin [--commit 29a3497] [--rounds 5] [--seconds 4] [LOAD...]
+    tests/run tests/bench/versus.py --bin build/release/bin [--commit COMMIT] [--rounds 5] [--seconds 4] [LOAD...]
 
 LOAD is puts, cycles, large or alone; all of them when none is given. The earlier commit is taken from git and built once, in
 build/versus. Each load runs on a fresh cluster of three nodes and a proxy on this machine, all on one disk, so that only the
@@ -16,7 +16,7 @@ import sys
 from cbtest import ROOT, generator, releases, testing
 from cbtest.cluster import Cluster
 
-FIRST_RELEASE = "29a3497"
+FIRST_RELEASE = releases.TABLE["0.1.0"].commit
 OLD, NEW = "other build", "this build"
 LOADS = {  # the words of `coolbeans bench`, and the command whose rate counts
     "puts": (["put", "-P", 64], "put"),

@@ -60,7 +60,7 @@ cb_chaos(stalls_long long 900 stalls)
 cb_chaos(small_disks_long long 1800 small-disks)
 cb_chaos(resources_long long 900 resources)
 cb_chaos(two_releases long 1800 two-releases --rate 300)
-set_tests_properties(chaos_two_releases PROPERTIES FIXTURES_REQUIRED 390ddb1c)
+set_tests_properties(chaos_two_releases PROPERTIES FIXTURES_REQUIRED ${CB_LAST_RELEASE})
 
 # These have no goal for a latency or a fence, so other tests may run beside them. The full rate needs more than a core.
 set_tests_properties(chaos_client_libraries chaos_disks chaos_clocks chaos_resources chaos_two_releases

@@ -145,9 +145,9 @@ def before_the_level_is_stored(results):
     return 0 if results[-1].raised_level else sum(result.raised_level for result in results)
 
 
-def level_upgrade(rig, commit):
+def level_upgrade(rig, version):
     history = History()
-    c = rig.source(history, releases.programs(rig.net, commit))
+    c = rig.source(history, releases.programs(rig.net, version))
     c.stop_all()
     archive = subprocess.run(["tar", "-cC", c.data[NAME], "."], stdout=subprocess.PIPE, check=True).stdout
     rig.vm.must(f"tar -xC {DATA}; chown -R coolbeans: {DATA}", archive)
@@ -163,11 +163,11 @@ def level_upgrade(rig, commit):
 
 
 def upgrade_from_the_first_release(rig):
-    return level_upgrade(rig, releases.FIRST)
+    return level_upgrade(rig, "0.1.0")
 
 
 def upgrade_from_the_last_level(rig):
-    return level_upgrade(rig, releases.FOURTH)
+    return level_upgrade(rig, "0.4.0")
 
 
 def restore(rig):
@@ -247,4 +247,4 @@ def crash_states(net):
 
 
 if __name__ == "__main__":
-    guest.main([crash_states], needs_releases=[releases.FIRST, releases.FOURTH])
+    guest.main([crash_states], needs_releases=["0.1.0", "0.4.0"])

@@ -150,9 +150,9 @@ def main(tests, needs_image=False, needs_releases=()):
             testing.skip("cannot create namespaces")
         if needs_image and not tool("kubelet") and not tool("micromamba"):
             testing.skip("micromamba is missing; see scripts/kubernetes-tools --help")
-        for commit in needs_releases:
-            releases.skip_without(commit)
-            releases.programs(options, commit)
+        for version in needs_releases:
+            releases.skip_without(version)
+            releases.programs(options, version)
         prepare = [ROOT / "tests/guest/prepare.sh", options.bin.parent, *(["image"] if needs_image else [])]
         if subprocess.run(prepare, check=False).returncode:
             sys.exit(1)

@@ -1,6 +1,6 @@
 """Each function that a system test passes to testing.main runs in some test of ctest.
 
-Many scripts are split into several tests by the names of their functions, and a new function is easily left out.
+A new script is easily left out, and so is a new function of a script whose tests all name their functions.
 
 usage: registered.py BUILD_DIR
 """
@@ -11,15 +11,15 @@ import pathlib
 import subprocess
 import sys
 
+from cbtest import marks
+
 SYSTEM = pathlib.Path(__file__).resolve().parents[1] / "system"
 BY_HAND = {SYSTEM / "jobs/console.py"}
 
 
 def functions_of(script):
     tree = ast.parse(script.read_text())
-    calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call) and ast.unparse(node.func) == "testing.main"]
-    listed = {ast.unparse(item) for call in calls for item in getattr(call.args[0], "elts", [])}
-    return listed & {node.name for node in tree.body if isinstance(node, ast.FunctionDef)}
+    return set(marks.listed(tree)) & {node.name for node in tree.body if isinstance(node, ast.FunctionDef)}
 
 
 def main(build):

@@ -16,7 +16,10 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-RELEASE = "4865a57"
+sys.path.insert(0, str(ROOT / "tests/support"))
+from cbtest import releases  # noqa: E402
+
+RELEASE = releases.TABLE["0.2.0"].commit
 SKIPPED = 77
 CLANG_TIDY = shutil.which("clang-tidy-14")  # each version has other checks
 HAS_PHPCS = shutil.which("phpcs") is not None  # Debian 13 has no package of it

@@ -11,11 +11,12 @@ PAGE=operations/tls.md
 
 declare -A NODE=([a]=n1 [b]=n2 [c]=n3)
 NODES=a:11301,b:11301,c:11301
+FIRST_COMMIT=$(awk '$1 == "0.1.0" { print $2 }' "$ROOT/tests/releases.txt")
 
 # Of deploy/systemd, as its build filled it in.
 old_file()
 {
-    git -C "$ROOT" show "29a3497:deploy/systemd/$1" | sed -e "/@CB_HARDENING@/{r $WORK/hardening" -e 'd}' \
+    git -C "$ROOT" show "$FIRST_COMMIT:deploy/systemd/$1" | sed -e "/@CB_HARDENING@/{r $WORK/hardening" -e 'd}' \
         -e 's|@CB_CONFIG_DIR@|/etc/coolbeans|; s|@CB_STATE_DIR@|/var/lib/coolbeans|' \
         -e 's|@CMAKE_INSTALL_FULL_BINDIR@|/usr/local/bin|; s|@CMAKE_INSTALL_FULL_DOCDIR@|/usr/local/share/doc/coolbeans|'
 }
@@ -58,7 +59,7 @@ exchange()
     start_workers "$1"
 }
 
-OLD=$("$ROOT/tests/run" -m cbtest.releases 29a3497 --bin "$KEPT/../bin")
+OLD=$("$ROOT/tests/run" -m cbtest.releases 0.1.0 --bin "$KEPT/../bin")
 old_file hardening.conf >"$WORK/hardening"
 prepare "${@:2}"
 for host in a b c; do

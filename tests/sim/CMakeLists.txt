@@ -1,4 +1,9 @@
 # The deterministic simulator, and its parts that other tests link too.
+list(TRANSFORM CB_RELEASED_LEVELS REPLACE ".+" "F(arg, \\0)" OUTPUT_VARIABLE levels)
+list(JOIN levels " " levels)
+file(CONFIGURE OUTPUT generated/sim_released_levels.h CONTENT "#define SIM_RELEASED_LEVELS(F, arg) ${levels}\n")
+include_directories(${CMAKE_CURRENT_BINARY_DIR}/generated)
+
 add_library(cb_test_sim_client STATIC
   sim_client.c
   sim_client_answer.c

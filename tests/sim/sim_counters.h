@@ -7,8 +7,7 @@
 
 #include <stdint.h>
 
-/* The highest feature level of each release (docs/internals/formats.md), in ascending order. */
-#define SIM_RELEASED_LEVELS(F, arg) F(arg, 1) F(arg, 2) F(arg, 5) F(arg, 6) F(arg, 7) F(arg, 8)
+#include "sim_released_levels.h" /* CMake generates it from tests/releases.txt */
 
 #define SIM_LEVEL_COUNTERS(X, n)                                                                   \
     X(level_##n##_entries,                                                                         \

@@ -1,49 +1,90 @@
-# Tests that start real daemons, one folder for each feature. tests/README.md explains the labels.
+# Tests that start real daemons, one folder for each feature. tests/README.md explains the labels and the marks.
 
-# CI has time to build only the last release. A test that needs an older one must have the label long.
-set(older_releases 29a3497 4865a57 2f245bae 2a020ae0 42e8bb6f b500893e)
-set(last_release 390ddb1c)
+# For each script PATH, this sets PATH/marked to its marked functions, PATH/FUNCTION to the label and the releases of
+# one of them, and PATH/has_unmarked.
+file(GLOB scripts CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/*.py)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${scripts} ${CB_TESTS_DIR}/support/cbtest/marks.py)
+execute_process(COMMAND ${CB_PYTHON} -m cbtest.marks ${scripts}
+  OUTPUT_FILE ${CMAKE_CURRENT_BINARY_DIR}/marks.cmake COMMAND_ERROR_IS_FATAL ANY)
+include(${CMAKE_CURRENT_BINARY_DIR}/marks.cmake)
 
-# cb_system_test(NAME LABEL [SCRIPT FILE] [TIMEOUT SECONDS] [ALONE] [RELEASES COMMIT...] [ARGS ARGUMENTS...])
-# runs NAME.py of the calling folder, or FILE, as the test FOLDER_NAME.
-#   ALONE     the test judges timing or needs both cores, so no other test runs beside it
-#   RELEASES  the test needs the programs of these earlier commits
+# Adds one test for cb_system_test, whose variables it reads. The further arguments select the functions.
+function(cb_system_part name label timeout releases)
+  cb_add_test(${name} ${label} ${timeout} ${CB_PYTHON} ${script} --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${ARGN} ${A_ARGS})
+  list(REMOVE_DUPLICATES releases)
+  list(JOIN releases "," allowed)
+  set_tests_properties(${name} PROPERTIES RUN_SERIAL ${A_ALONE} FIXTURES_REQUIRED "${releases}"
+    ENVIRONMENT "CBTEST_RELEASES=${allowed};${CB_TEST_ENVIRONMENT}")
+endfunction()
+
+# cb_system_test(NAME LABEL [SCRIPT FILE] [TIMEOUT SECONDS] [LONG_TIMEOUT SECONDS] [ALONE] [FROM VERSION] [ARGS ...])
+# runs NAME.py of the calling folder as the test FOLDER_NAME. Functions whose marks give them a slower label become
+# the tests FOLDER_NAME_e2e and FOLDER_NAME_long, or FOLDER_NAME_old if they are long and need a release.
+#   SCRIPT        runs FILE instead, for a further run with other ARGS. Only a long one may name functions of a marked script
+#   LONG_TIMEOUT  the timeout of FOLDER_NAME_long and FOLDER_NAME_old
+#   ALONE         the test judges timing or needs both cores, so no other test runs beside it
+#   FROM          passes --release VERSION, and builds that release first
 function(cb_system_test name label)
-  cmake_parse_arguments(A "ALONE" "SCRIPT;TIMEOUT" "RELEASES;ARGS" ${ARGN})
+  cmake_parse_arguments(A "ALONE" "SCRIPT;TIMEOUT;LONG_TIMEOUT;FROM" "ARGS" ${ARGN})
   get_filename_component(feature ${CMAKE_CURRENT_SOURCE_DIR} NAME)
-  foreach(commit IN LISTS A_RELEASES)
-    if(NOT commit STREQUAL last_release AND NOT label STREQUAL "long")
-      message(FATAL_ERROR "${feature}_${name} needs release ${commit}, which CI does not build: give it the label long")
-    endif()
-  endforeach()
+  if(A_UNPARSED_ARGUMENTS)
+    message(FATAL_ERROR "${feature}_${name} has unknown arguments: ${A_UNPARSED_ARGUMENTS}")
+  endif()
   if(NOT A_SCRIPT)
     set(A_SCRIPT ${name}.py)
   endif()
-  if(NOT A_TIMEOUT)
-    set(A_TIMEOUT 300)
+  foreach(timeout A_TIMEOUT A_LONG_TIMEOUT)
+    if(NOT ${timeout})
+      set(${timeout} 300)
+    endif()
+  endforeach()
+  if(A_FROM)
+    list(APPEND A_ARGS --release ${A_FROM})
   endif()
-  cb_add_test(${feature}_${name} ${label} ${A_TIMEOUT} ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${A_SCRIPT}
-    --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${A_UNPARSED_ARGUMENTS} ${A_ARGS})
-  set_tests_properties(${feature}_${name} PROPERTIES RUN_SERIAL ${A_ALONE} ENVIRONMENT "${CB_TEST_ENVIRONMENT}"
-    FIXTURES_REQUIRED "${A_RELEASES}")
+  set(script ${CMAKE_CURRENT_SOURCE_DIR}/${A_SCRIPT})
+
+  # The part `own` has the functions that keep the label.
+  foreach(function IN LISTS ${script}/marked)
+    set(releases ${${script}/${function}})
+    list(POP_FRONT releases part)
+    if(part STREQUAL label OR label STREQUAL "long")
+      set(part own)
+    elseif(part STREQUAL "long" AND releases)
+      set(part old)
+    endif()
+    list(APPEND ${part}_functions ${function})
+    list(APPEND ${part}_releases ${releases})
+  endforeach()
+
+  if(own_functions OR ${script}/has_unmarked)
+    set(without ${e2e_functions} ${long_functions} ${old_functions})
+    list(TRANSFORM without PREPEND --without=)
+    list(APPEND own_releases ${A_FROM})
+    cb_system_part(${feature}_${name} ${label} ${A_TIMEOUT} "${own_releases}" ${without})
+  endif()
+  if(e2e_functions)
+    cb_system_part(${feature}_${name}_e2e e2e ${A_TIMEOUT} "${e2e_releases}" ${e2e_functions})
+  endif()
+  foreach(part long old)
+    if(${part}_functions)
+      cb_system_part(${feature}_${name}_${part} long ${A_LONG_TIMEOUT} "${${part}_releases}" ${${part}_functions})
+    endif()
+  endforeach()
 endfunction()
 
-# cb_split_test(NAME LABEL FUNCTIONS RELEASES COMMIT...) runs NAME.py without those functions, which need earlier
-# releases and so become the long test FOLDER_NAME_old.
-function(cb_split_test name label functions)
-  list(TRANSFORM functions PREPEND --without= OUTPUT_VARIABLE without)
-  cb_system_test(${name} ${label} ARGS ${without})
-  cb_system_test(${name}_old long SCRIPT ${name}.py ${ARGN} ARGS ${functions})
+# Sets VARIABLE to the label of a test that needs the release. CI has time to build only the last one.
+function(cb_label_of_release variable version)
+  if(version STREQUAL CB_LAST_RELEASE)
+    set(${variable} e2e PARENT_SCOPE)
+  else()
+    set(${variable} long PARENT_SCOPE)
+  endif()
 endfunction()
 
-foreach(commit IN LISTS older_releases last_release)
-  set(label e2e)
-  if(commit IN_LIST older_releases)
-    set(label long)
-  endif()
-  cb_add_test(release_${commit} ${label} 900 ${CB_PYTHON} -m cbtest.releases ${commit}
-    --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
-  set_tests_properties(release_${commit} PROPERTIES RUN_SERIAL ON FIXTURES_SETUP ${commit})
+foreach(version IN LISTS CB_RELEASES)
+  cb_label_of_release(label ${version})
+  cb_add_test(release_${version} ${label} 900 ${CB_PYTHON} -m cbtest.releases ${version})
+  set_tests_properties(release_${version} PROPERTIES RUN_SERIAL ON FIXTURES_SETUP ${version})
 endforeach()
 
 file(GLOB feature_lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.txt)

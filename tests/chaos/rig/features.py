@@ -48,6 +48,8 @@ SCRIPTED = {
     "group-backoff": ("group=json:key group-backoff=2s", ""),
     "group-pause": ("group=json:key", ""),
     "redrive": ("max-attempts=1 dead-letter=f/redriven", "dead_lettered"),
+    "edit": ("max-attempts=1", ""),
+    "prune": ("max-attempts=1", ""),
     "bulk-retry": ("max-attempts=5 count-releases=no", ""),
 }
 POLICIES = RANDOM | SCRIPTED
@@ -147,7 +149,7 @@ class RandomClient(Actor):
 class Application(Actor):
     """Shows the features for which a count of the policies is missing or ambiguous."""
 
-    SCRIPTS = ("resend_window", "on_duplicate", "group_concurrency", "ordered", "group_backoff", "namespace")
+    SCRIPTS = ("resend_window", "on_duplicate", "group_concurrency", "ordered", "group_backoff", "edit", "namespace")
 
     def resend_window(self):
         job = body("resent", next(self.numbers))
@@ -188,6 +190,13 @@ class Application(Actor):
             client.release(client.reserve_job(jobs[0])[0], delay=60)
             return client.reserve(0)[0] == jobs[2]
 
+    def edit(self):
+        with self.client("edit") as client:
+            delete_all(client)
+            job = client.put(b"postponed", delay=60)
+            client.release(client.reserve_job(job)[0], delay=120)
+            return client.stats_job(job)["state"] == "delayed"  # a failed attempt would bury it
+
     def namespace(self):
         with self.client("default", True) as inside, self.client("default", False) as outside:
             job = inside.put(b"inside", delay=60)
@@ -227,7 +236,7 @@ class Bulk(Actor):
 
 
 class Operator(Actor):
-    SCRIPTS = ("redrive", "restore", "import_binlog", "change_policy", "run_schedule", "pause_group")
+    SCRIPTS = ("redrive", "restore", "import_binlog", "change_policy", "run_schedule", "pause_group", "prune")
     PAUSE_S = 0.3
 
     def redrive(self):
@@ -274,6 +283,15 @@ class Operator(Actor):
 
     def run_schedule(self):
         return self.tool("schedule", "run", "manual")
+
+    def prune(self):
+        """Each turn deletes the failed job of the previous one, on the condition that it has not run again."""
+        with self.client("prune") as client:
+            client.put(b"fails")
+            client.release(client.reserve(0)[0])
+            oldest = client.peek_state("buried")[0]
+            return (self.tool("clear", f"{NAMESPACE}/prune", "--failed", "--until", "1s", "--yes")
+                    and client.peek_state("buried")[0] != oldest)
 
     def pause_group(self):
         paused = f"paused {next(self.numbers)}"

@@ -15,6 +15,7 @@ block here. The test itself is at 10.88.0.1. `net` also serves as the options fo
 import contextlib
 import collections
 import ctypes
+import functools
 import os
 import pathlib
 import select
@@ -164,6 +165,7 @@ def show_logs(folder):
 
 def in_a_net(test):
     """A network of its own for each test: its process ends with all that the test has started."""
+    @functools.wraps(test)
     def run(options):
         options.dir = pathlib.Path(tempfile.mkdtemp(prefix=test.__name__ + "-", dir=options.work))
         child = os.fork()
@@ -185,7 +187,6 @@ def in_a_net(test):
             subprocess.run(["rm", "-rf", options.dir], check=False)
         check(ended == 0, "see above")
 
-    run.__name__ = test.__name__
     return run
 
 

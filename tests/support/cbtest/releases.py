@@ -1,20 +1,30 @@
-"""Builds the programs of an earlier release from git history, once for each host.
+"""Reads tests/releases.txt, and builds the programs of a release from git history, once for each host.
 
-    tests/run -m cbtest.releases COMMIT
+    tests/run -m cbtest.releases VERSION
 
 Prints the folder of the programs. It is in ~/.cache/coolbeans, or in $CBTEST_CACHE.
 """
 
+import collections
 import fcntl
 import os
 import shutil
 import subprocess
+import sys
 
 from cbtest import CACHE, ROOT, testing
 
-FIRST, SECOND, THIRD, FOURTH, FIFTH = "29a3497", "4865a57", "2f245bae", "2a020ae0", "42e8bb6f"  # 0.1.0 to 0.5.0
-SIXTH, SEVENTH = "b500893e", "390ddb1c"
-LAST = SEVENTH
+Release = collections.namedtuple("Release", "commit level")
+
+
+def read_table(text):
+    """Returns {version: Release}, oldest first."""
+    rows = (line.split() for line in text.splitlines() if line.strip() and not line.startswith("#"))
+    return {version: Release(commit, int(level)) for version, commit, level in rows}
+
+
+TABLE = read_table((ROOT / "tests/releases.txt").read_text())
+LAST = list(TABLE)[-1]  # a test that needs a release without some feature names a fixed version instead
 GIT = ["git", "-C", ROOT, "-c", "safe.directory=*"]
 CANNOT_LOAD = 127  # the exit status of the dynamic linker
 PROGRAMS = ("coolbeans-node", "coolbeans-proxy", "coolbeans")
@@ -24,9 +34,18 @@ UNOPTIMISED = '#!/bin/sh\nexec "$@" -O0 -g0\n'
 ENVIRONMENT = {**os.environ, "PKG_CONFIG_PATH": f"{ROOT}/build/deps/lib/pkgconfig:{os.getenv('PKG_CONFIG_PATH', '')}"}
 
 
-def skip_without(commit=FIRST):
+def skip_without(version):
+    commit = TABLE[version].commit
     if subprocess.run([*GIT, "cat-file", "-e", commit + "^{commit}"], capture_output=True, check=False).returncode:
         testing.skip(f"commit {commit} is not in this clone; run 'git fetch --unshallow'")
+
+
+def needs(*versions):
+    """Marks a test function that runs these releases. CTest builds them first; see cbtest.marks."""
+    def mark(test):
+        test.precondition = lambda: [skip_without(version) for version in versions]
+        return test
+    return mark
 
 
 def _build(into, commit):
@@ -54,9 +73,11 @@ def _starts(program):
     return subprocess.run([program, "--version"], capture_output=True, check=False).returncode != CANNOT_LOAD
 
 
-def programs(_options, commit=FIRST):
+def programs(_options, version):
     """Returns the folder with the release's programs."""
-    folder = CACHE / "releases"
+    allowed = os.environ.get("CBTEST_RELEASES", version).split(",")  # CTest sets it from the marks
+    testing.check(version in allowed, f'the test runs release {version}, so it needs @releases.needs("{version}")')
+    folder, commit = CACHE / "releases", TABLE[version].commit
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / f"{commit}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -67,6 +88,8 @@ def programs(_options, commit=FIRST):
 
 if __name__ == "__main__":
     chosen = testing.parser(__doc__).parse_args()
-    for wanted in chosen.tests or [FIRST]:
+    for wanted in chosen.tests or [LAST]:
+        if wanted not in TABLE:
+            sys.exit(f"there is no release {wanted}; there are: {', '.join(TABLE)}")
         skip_without(wanted)
         print(programs(chosen, wanted))

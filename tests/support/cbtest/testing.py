@@ -70,6 +70,16 @@ def need(*programs):
             skip(f"{program} is missing; run scripts/setup")
 
 
+def long(test):
+    """Marks a test function that is too slow for CI. CTest gives it the label long; see cbtest.marks."""
+    return test
+
+
+def e2e(test):
+    """Marks a test function of a `short` script that is too slow for the sanitizers, or needs root."""
+    return test
+
+
 def isolate():
     """Runs the script again as the first process of new network, mount and PID namespaces, or skips it.
 
@@ -143,6 +153,9 @@ def main(tests, options=None):
     if unknown or not chosen:
         print(f"no such test: {', '.join(sorted(unknown))}; there are: {', '.join(t.__name__ for t in tests)}")
         sys.exit(2)
+    for test in chosen:  # a later skip would hide the failures before it
+        if hasattr(test, "precondition"):
+            test.precondition()
     failed = [t.__name__ for t in chosen if not _run(t, options)]
     say(f"{len(chosen) - len(failed)} of {len(chosen)} passed" + (f", failed: {', '.join(failed)}" if failed else ""))
     sys.exit(1 if failed else 0)

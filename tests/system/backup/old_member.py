@@ -6,9 +6,10 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal
 
 
+@releases.needs("0.2.0")
 def the_old_member_is_named(options):
     with Cluster(options, "old-member", start=False) as cluster:
-        cluster.bins["n3"] = releases.programs(options, releases.SECOND)
+        cluster.bins["n3"] = releases.programs(options, "0.2.0")
         with cluster.beanstalkd("old") as client:
             client.put(b"job")
         cluster.kill("old")
@@ -27,5 +28,4 @@ def the_old_member_is_named(options):
 
 if __name__ == "__main__":
     testing.need("beanstalkd")
-    releases.skip_without(releases.SECOND)
     testing.main([the_old_member_is_named])

@@ -133,6 +133,7 @@ def has_waiting_client(cluster):
     return all(cluster.samples("p1")["coolbeans_proxy_clients"] == 2 for _ in range(3))
 
 
+@testing.long
 def a_stalled_node_is_no_reason(net):
     with Cluster(net, "stalled", nodes=1, http=True) as cluster, cluster.client() as client:
         binlog = write_binlog(cluster, "binlog", 3)

@@ -13,7 +13,7 @@ ADDRESS[e]=10.99.0.6
 build_older()
 {
     local programs package name
-    programs=$("$ROOT/tests/run" -m cbtest.releases 4865a57 --bin "$BUILD/bin")
+    programs=$("$ROOT/tests/run" -m cbtest.releases 0.2.0 --bin "$BUILD/bin")
     mkdir "$WORK/old"
     for package in "$WORK"/*.deb; do
         name=$(dpkg-deb -f "$package" Package)

@@ -3,6 +3,4 @@ cb_system_test(hosts e2e)
 cb_system_test(status e2e)
 cb_system_test(mock_nodes short)
 cb_system_test(settings e2e)
-cb_system_test(stop_safely e2e ARGS the_lease_excludes_other_commands a_restart_waits_for_the_new_process
-  an_invalid_configuration_stops_nothing add_gives_up_without_progress only_one_of_several_hooks_passes)
-cb_system_test(old_member long SCRIPT stop_safely.py RELEASES 4865a57 ARGS without_leases_members_take_turns)
+cb_system_test(stop_safely e2e)

@@ -89,11 +89,11 @@ def an_invalid_configuration_stops_nothing(options):
         tool.refuses("false failed", "stop-safely", "n2", "--skip-config-check", "--", "false")
 
 
+@releases.needs("0.2.0")
 def without_leases_members_take_turns(options):
     """One member runs release 0.2.0."""
-    releases.skip_without(releases.SECOND)
     with Cluster(options, "turns", proxies=0, start=False) as c:
-        c.bins["n1"] = releases.programs(options, releases.SECOND)
+        c.bins["n1"] = releases.programs(options, "0.2.0")
         c.start_all()
         wait_healthy(c)
         tool = c.tool.using(c.via_nodes, "--timeout", "1s")

@@ -1,4 +1,4 @@
-cb_system_test(far_behind_long long SCRIPT far_behind.py)
+cb_system_test(far_behind long)
 cb_system_test(attempts e2e)
 cb_system_test(backlog e2e)
 cb_system_test(slow_disks e2e ARGS --syncs 0.6)

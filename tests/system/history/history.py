@@ -106,6 +106,7 @@ def a_job_is_explained(options):
         until("no file", 30, lambda: not (c.data["n1"] / "history").exists())
 
 
+@testing.e2e
 def only_a_missing_keep_needs_confirmation(options):
     with Cluster(options, "keep", nodes=1) as c, c.client() as client:
         tool = c.tool.using(c.via_nodes)
@@ -185,6 +186,7 @@ def an_error_belongs_to_its_attempt(options):
               lambda: tool("put", "other", "x") and tool("jobs", "--failed", "--grep", "first cause").stderr)
 
 
+@testing.e2e
 def it_survives_failures(options):
     with Cluster(options, "survives") as c, c.client() as client:
         keep(c, "*", "keep=1h")
@@ -209,6 +211,7 @@ def it_survives_failures(options):
         equal(finished(c, "default")["jobs"][0]["end"], "deleted", "the end of a job that was held before the restart")
 
 
+@testing.e2e
 def a_broken_file_disturbs_nobody(options):
     with Cluster(options, "broken") as c, c.client() as client:
         keep(c, "*", "keep=1h")
@@ -234,6 +237,7 @@ def doctor_notes(c):
     return {(note["check"], note["subject"]) for note in c.tool.json("doctor", c.via_nodes, code=None)["findings"]}
 
 
+@testing.e2e
 def answers_name_what_they_lack(options):
     c = Cluster(options, "lacks")
     c.args["n3"] = ["--history-size", 500]
@@ -264,6 +268,7 @@ def answers_name_what_they_lack(options):
         check(not finished(c)["history_recording"], "a history that is off counts as complete")
 
 
+@testing.e2e
 def a_burst_and_a_stop_drop_nothing(options):
     count = 60_000
     with Cluster(options, "burst", nodes=1) as c, c.client() as client:
@@ -342,12 +347,14 @@ def check_only_new_records(c, lost, restarted):
     return new
 
 
+@testing.e2e
 def a_reset_cluster_shows_no_lost_job(options):
     with Cluster(options, "reset") as c:
         lost = lose_jobs_but_not_their_records(c)
         equal(check_only_new_records(c.start_all(), lost, c.names), lost[:2], "the ids that were issued again")
 
 
+@testing.e2e
 def a_recovered_cluster_shows_no_lost_job(options):
     with Cluster(options, "recovered") as c:
         lost = lose_jobs_but_not_their_records(c)
@@ -358,9 +365,10 @@ def a_recovered_cluster_shows_no_lost_job(options):
         equal(len(list(c.data["n1"].glob("*/history/jobs.db"))), 1, "histories with the old data")
 
 
+@releases.needs("0.4.0")
 def an_older_cluster_drops_errors(options):
     c = Cluster(options, "older", nodes=1)
-    c.bins["n1"] = releases.programs(options, "2a020ae0")
+    c.bins["n1"] = releases.programs(options, "0.4.0")
     with c, c.client() as client:
         job = client.reserve_job(client.put(b"x"))[0]
         send_error(client, job, b"boom")

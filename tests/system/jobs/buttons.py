@@ -161,8 +161,9 @@ def each_button_takes_its_jobs(options, release=None, steps=(counts, bars, rows,
         say(f"{scene.clicks} buttons took their jobs, of {len(scene.jobs)}")
 
 
+@releases.needs("0.5.0", "0.6.0")
 def under_older_leaders(options):
-    for release in releases.FIFTH, "b500893e":
+    for release in "0.5.0", "0.6.0":
         each_button_takes_its_jobs(options, release, (rows, taking))
 
 

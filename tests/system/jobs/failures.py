@@ -136,9 +136,10 @@ def shared_dead_letters(options):
         equal([client.stats_job(job)["tube"] for job in jobs], ["a", "dead", "a", "dead"], "the jobs' tubes")
 
 
+@releases.needs("0.3.0")
 def old_leader(options):
     c = Cluster(options, "old", nodes=1, proxies=0)
-    c.bins["n1"] = releases.programs(options, releases.THIRD)
+    c.bins["n1"] = releases.programs(options, "0.3.0")
     with c:
         tool = c.tool.using(c.via_nodes)
         equal(tool.text("tubes").split()[-2:], ["-", "-"], "FAILED and RETRYING")

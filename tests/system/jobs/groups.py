@@ -11,7 +11,7 @@ from cbtest.cluster import Cluster
 from cbtest.jobs import NASTY, NASTY_SHOWN, block_group, grouped_body
 from cbtest.testing import check, equal, until
 
-RELEASE = "2f245bae"
+RELEASE = "0.3.0"
 
 
 def ids(tool, *words):
@@ -179,6 +179,7 @@ def a_hanging_worker(options):
         equal(worker.reserve(0)[0], second, "the group's next job")
 
 
+@releases.needs(RELEASE)
 def an_old_tool_lists_a_blocked_tube(options):
     with Cluster(options, "old-tool", nodes=1) as c, c.client() as client:
         tool, old = c.tool.using(c.via_proxy), c.tool.using(c.via_nodes)
@@ -188,6 +189,7 @@ def an_old_tool_lists_a_blocked_tube(options):
         equal((old.json("tubes")["tubes"][-1]["throttle"], ids(old, "t")), ("policy", ids(tool, "t")), "0.3.0's view")
 
 
+@releases.needs(RELEASE)
 def an_old_leader_ignores_no_selection(options):
     c = Cluster(options, "old", nodes=1)
     c.bins["n1"] = releases.programs(options, RELEASE)

@@ -10,7 +10,7 @@ from cbtest.cluster import Cluster
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
 
-RELEASE = "2a020ae0"
+RELEASE = "0.4.0"
 
 
 def pause_after_a_visit(c, tube):
@@ -54,6 +54,7 @@ def it_holds(options):
         check(all(pause_after_a_visit(c, tube) > 3000 for tube in tubes), "a new data directory lacks a pause")
 
 
+@releases.needs(RELEASE)
 def an_older_cluster_gets_pause_tube(options):
     c = Cluster(options, "older", nodes=1)
     c.bins["n1"] = releases.programs(options, RELEASE)
@@ -65,5 +66,4 @@ def an_older_cluster_gets_pause_tube(options):
 
 
 if __name__ == "__main__":
-    releases.skip_without(RELEASE)
     testing.main([it_holds, an_older_cluster_gets_pause_tube])

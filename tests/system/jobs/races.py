@@ -21,7 +21,7 @@ from cbtest.slow_disks import make_slowable, slow
 from cbtest.testing import equal, until
 
 MONTH = 30 * 86400
-RELEASE = "42e8bb6f"
+RELEASE = "0.5.0"
 
 
 def states(client):
@@ -113,6 +113,7 @@ def clear_keeps_a_job_that_got_another_body(options):
             equal(c.tool.json("clear", "default", *bad, "--yes"), {"deleted": 1}, "a job without an update")
 
 
+@releases.needs(RELEASE)
 def an_older_leader_deletes_no_job_that_a_put_can_update(options):
     """It has no revisions. That also holds if it takes over between the list and the delete."""
     c = Cluster(options, "older")

@@ -79,14 +79,16 @@ def both_routes_have_the_same_effect(options, release=None):
             say(f"{policy}: {STEPS} actions are equal, of which {sum(step[1] for step in seen[0])} exit with 1")
 
 
+@releases.needs("0.5.0", "0.6.0", "0.7.0")
 def older_releases_have_the_same_effect(options):
-    for release in releases.FIFTH, releases.SIXTH, releases.SEVENTH:
+    for release in "0.5.0", "0.6.0", "0.7.0":
         both_routes_have_the_same_effect(options, release)
 
 
+@releases.needs("0.2.0", "0.4.0")
 def older_clusters_get_the_fallbacks(options):
     """0.4.0 has no operations on jobs, and 0.2.0 has no conditional commands either."""
-    for release in releases.SECOND, releases.FOURTH:
+    for release in "0.2.0", "0.4.0":
         c = Cluster(options, "fallbacks", nodes=1)
         c.bins["n1"] = c.bins["p1"] = releases.programs(options, release)
         with c, c.client() as client:
@@ -98,6 +100,7 @@ def older_clusters_get_the_fallbacks(options):
             equal(list(read_jobs(client, jobs)), jobs[-1:], "the jobs left")
 
 
+@testing.long
 def an_outage_selects_no_fallback(options):
     with Cluster(options, "outage", tls=True) as c:
         await_level(c)

@@ -299,6 +299,7 @@ def actions_take_the_listed_jobs(options):
             check(user.changed.total() > ROUNDS, "the selections were nearly all empty")
 
 
+@testing.long
 def by_age_and_by_id(options, release=None):
     def put_all(name):
         """Returns a ready job, a delayed one, a dead letter with a key, and a ready job with a key."""
@@ -343,8 +344,9 @@ def by_age_and_by_id(options, release=None):
         check(" 1 delayed" in tool("bury", "plain", "--grep=later").stderr, "bury does not count the delayed job")
 
 
+@releases.needs("0.5.0", "0.6.0", "0.7.0")
 def by_age_under_older_leaders(options):
-    for release in releases.FIFTH, releases.SIXTH, releases.SEVENTH:
+    for release in "0.5.0", "0.6.0", "0.7.0":
         by_age_and_by_id(options, release)
 
 

@@ -90,6 +90,7 @@ def a_blocked_schedule(options):
             page.sees("#blocked-schedules", "report")
 
 
+@testing.long
 def hung_commands(options):
     with (Cluster(options, "hung", http=True) as c, c.client() as client,
           c.tool.using(c.via_proxy).dashboard() as url, Browser() as page):

@@ -69,7 +69,7 @@ def by_the_last_failure(options, release=None):
         tool("clear", "mail", "--failed", "--until", middle, "-y")
         equal(listed(tool, "dead"), [late["mail"]], "the dead letters")
         equal(tool.json("redrive", "mail", "--failed", "--since", middle), {"redriven": 1}, "the new dead letter")
-        if release != releases.FOURTH:  # it cannot kick a selection
+        if release != "0.4.0":  # it cannot kick a selection
             tool("kick", "retried", "--retrying", "--since", middle)
             equal(listed(tool, "retried", "--retrying"), [early["retried"]], "the retrying jobs")
         done = tool("clear", "buried", "--failed", "--older-than", middle, code=1)
@@ -99,8 +99,9 @@ def unique_jobs_are_retried_by_time(options):
         equal(tool.json("redrive", *dead), {"redriven": 1}, "a redrive by the last failure")
 
 
+@releases.needs("0.4.0", "0.5.0", "0.6.0", "0.7.0")
 def under_older_leaders(options):
-    for release in releases.FOURTH, releases.FIFTH, releases.SIXTH, releases.SEVENTH:
+    for release in "0.4.0", "0.5.0", "0.6.0", "0.7.0":
         by_the_last_failure(options, release)
 
 

@@ -57,14 +57,14 @@ def beanstalkd_gets_none(options):
         fail_without_texts(app, client)
 
 
+@releases.needs("0.4.0")
 def older_proxies_get_none(options):
-    releases.skip_without(releases.FOURTH)
     for may in "put+work", "work":
         with application(options) as app:
             producer, worker = free_address(), free_address()
             app.c.add_proxy("old")
             app.c.args["old"] += ["--namespace", f"shop={producer}", "--namespace", f"shop={worker},may={may}"]
-            app.c.bins["old"] = releases.programs(options, releases.FOURTH)
+            app.c.bins["old"] = releases.programs(options, "0.4.0")
             app.c.start("old")
             app.connect(producer)
             app.push("new Task('a')")

@@ -66,6 +66,7 @@ def look(cluster, count):
     equal(seen, set(range(count)), "the jobs that are there")
 
 
+@testing.long
 def all_are_exchanged(options):
     """One after the other is added and removed until none of the first is left."""
     with Cluster(options, "members") as c, Load(c) as load:

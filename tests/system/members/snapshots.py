@@ -138,10 +138,10 @@ def outrun_the_log(c):
             client.delete(client.put(b"job"))
 
 
+@releases.needs("0.3.0")
 def jobs_of_a_fork_from_before_the_upgrade_are_kept(options):
-    releases.skip_without(releases.THIRD)
     with Cluster(options, "upgraded", nodes=1, start=False) as c:
-        c.bins.update(dict.fromkeys(("n1", "n2", "n3"), releases.programs(options, releases.THIRD)))
+        c.bins.update(dict.fromkeys(("n1", "n2", "n3"), releases.programs(options, "0.3.0")))
         c.start_all()
         c.stop("n1")
         copy_disk(c.data["n1"], c.dir / "n1.snapshot")

@@ -285,6 +285,7 @@ def sees_only_its_letters(tool, url, name, own, foreign):
     tool("show", foreign[0], code=1)
 
 
+@testing.long
 def dead_letters_in_one_outside_tube(options, keep="none"):
     with two_teams(options, "letters") as (c, shop, blog), c.client() as worker:
         c.tool("policy", "set", OUTSIDE, "dead-letter=none", "max-attempts=none")
@@ -324,6 +325,7 @@ def dead_letters_in_one_outside_tube(options, keep="none"):
             jobs[name] = own[:3]
 
 
+@testing.long
 def dead_letters_with_a_history(options):
     dead_letters_in_one_outside_tube(options, keep="1h")
 

@@ -192,9 +192,10 @@ def two_schedules_never_get_one_name(options):
         equal(c.schedules(), {"nightly": "blog/mail"}, "the schedules")
 
 
+@releases.needs("0.4.0")
 def a_backup_of_the_last_release(options):
     old = Shared(options, "old")
-    old.bins["n1"] = old.bins["p1"] = programs = releases.programs(options, releases.FOURTH)
+    old.bins["n1"] = old.bins["p1"] = programs = releases.programs(options, "0.4.0")
     with old, Shared(options, "new") as c, c.client() as everything:
         file, tool = c.dir / "backup", old.operator.using()
         old.operator.bin = programs
@@ -229,7 +230,6 @@ def a_backup_of_the_last_release(options):
 
 if __name__ == "__main__":
     testing.need("beanstalkd")
-    releases.skip_without(releases.FOURTH)
     testing.main([two_beanstalkds_move_in_and_one_is_restored, each_job_arrives_once, selections_share_a_backup,
                   refusals_change_nothing, two_schedules_never_get_one_name, a_backup_of_the_last_release,
                   manual.check_all_run])

@@ -8,7 +8,7 @@ from cbtest.ports import free_address
 from cbtest.service import Service
 from cbtest.testing import check, equal, until
 
-RELEASE = "2f245bae"
+RELEASE = "0.3.0"
 PUT = b"put 0 0 60 1\r\nx\r\n"
 
 
@@ -23,6 +23,7 @@ def roll_back_and_forth(proxy, old, shop, client):
     proxy.restart()
 
 
+@releases.needs(RELEASE)
 def upgrade_and_rollback(options):
     c, shop = Cluster(options, "upgrade", nodes=1, proxies=0), free_address()
     old = c.bins["n1"] = releases.programs(options, RELEASE)
@@ -53,5 +54,4 @@ def upgrade_and_rollback(options):
 
 
 if __name__ == "__main__":
-    releases.skip_without(RELEASE)
     testing.main([upgrade_and_rollback])

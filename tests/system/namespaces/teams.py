@@ -175,9 +175,10 @@ def each_change_names_its_author(options):
         equal(sorted(actions(c, "/operator/alice")), ["backup", "delete", "set-policies", "set-schedules"], "her lines")
 
 
+@releases.needs("0.4.0")
 def an_earlier_release_is_not_asked(options):
     c = Cluster(options, "earlier", nodes=1, tls=True)
-    c.bins["n1"] = releases.programs(options, releases.FOURTH)
+    c.bins["n1"] = releases.programs(options, "0.4.0")
     with c, c.client() as client:
         job = client.put(b"job")
         c.tool("delete", job, "--namespace", "shop", "--timeout", "1s", code=1)

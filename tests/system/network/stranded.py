@@ -78,6 +78,7 @@ def large_packets_of(host):
     return [f"ip {side} {host.address} ip length > 1400" for side in ("saddr", "daddr")]
 
 
+@testing.long
 def a_new_firewall(net):
     s = Site(net)
     s.drop(f"ip daddr {s.hosts[0].address} tcp flags & (syn|ack) == syn")
@@ -92,6 +93,7 @@ def a_path_that_drops_large_puts(net):
     s.recovers(lambda: s.clients[3].put(LARGE))
 
 
+@testing.long
 def a_path_that_drops_large_replies(net):
     s = Site(net)
     s.clients[1].put(LARGE)
@@ -100,6 +102,7 @@ def a_path_that_drops_large_replies(net):
     s.recovers(lambda: equal(s.clients[1].reserve()[1], LARGE, "the body"))
 
 
+@testing.long
 def a_firewall_that_passes_only_raft(net):
     s = Site(net)
     s.drop(*all_but_raft_of(s.hosts[0]))
@@ -117,6 +120,7 @@ def site_with_a_leader_and_that_member(net):
     return s, leader, other
 
 
+@testing.long
 def a_member_behind_that_firewall_wins_an_election(net):
     s, leader, other = site_with_a_leader_and_that_member(net)
     s.clients[3].put(b"job")  # which the other one lacks, so it cannot win
@@ -126,6 +130,7 @@ def a_member_behind_that_firewall_wins_an_election(net):
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
+@testing.long
 def the_leader_restarts_beside_only_that_member(net):
     s, leader, _ = site_with_a_leader_and_that_member(net)
     s.serve(3, 3)
@@ -134,6 +139,7 @@ def the_leader_restarts_beside_only_that_member(net):
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
+@testing.long
 def a_transfer_makes_that_member_the_leader(net):
     """A stopping leader of an older release makes such a transfer too."""
     s, _, _ = site_with_a_leader_and_that_member(net)
@@ -141,6 +147,7 @@ def a_transfer_makes_that_member_the_leader(net):
     s.recovers(lambda: s.clients[3].put(b"job"))
 
 
+@testing.long
 def that_firewall_on_the_leader_of_three_hosts(net):
     """The layout of the installation guide has no proxy but those on the members' hosts."""
     s = Site(net, has_app=False)
@@ -148,6 +155,7 @@ def that_firewall_on_the_leader_of_three_hosts(net):
     s.recovers(lambda: s.clients[1].put(b"job"), kept=(1, 2))
 
 
+@testing.long
 def that_firewall_on_a_follower_of_three_hosts(net):
     s = Site(net, has_app=False)
     s.drop(*all_but_raft_of(s.hosts[1]))
@@ -158,6 +166,7 @@ def that_firewall_on_a_follower_of_three_hosts(net):
     equal(s.moves(), 0, "the changes of leader")
 
 
+@testing.long
 def a_firewall_between_all_members(net):
     s = Site(net)
     s.drop(*(f"ip saddr {host.address} tcp dport 11301" for host in s.hosts))
@@ -165,6 +174,7 @@ def a_firewall_between_all_members(net):
     equal(s.moves(), 0, "the changes of leader")
 
 
+@testing.long
 def a_followers_broken_host_does_not_get_to_lead(net):
     s = Site(net)
     s.drop(*large_packets_of(s.hosts[1]))
@@ -176,6 +186,7 @@ def a_followers_broken_host_does_not_get_to_lead(net):
     until("doctor is content", 30, lambda: s.stranded() == [], every=0.5)
 
 
+@testing.long
 def a_proxy_that_reaches_one_follower(net):
     s = Site(net)
     s.c.kill("p3")
@@ -188,7 +199,6 @@ def a_proxy_that_reaches_one_follower(net):
 
 def upgrade_beside_a_stranded_proxy(net, *order):
     """p2 reaches only n2, and reports to it throughout."""
-    releases.skip_without(releases.LAST)
     s = Site(net, programs=releases.programs(net, releases.LAST))
     s.drop(f"ip saddr {s.hosts[1].address} tcp dport 11301")
     for name in order:
@@ -203,17 +213,22 @@ def upgrade_beside_a_stranded_proxy(net, *order):
         equal(s.moves(), moves, f"the changes of leader after the upgrade of {name}")
 
 
+@testing.long
+@releases.needs(releases.LAST)
 def its_member_is_upgraded_first(net):
     upgrade_beside_a_stranded_proxy(net, "n2", "n3", "n1")
 
 
+@testing.long
+@releases.needs(releases.LAST)
 def the_leader_is_upgraded_first(net):
     upgrade_beside_a_stranded_proxy(net, "n1", "n3", "n2")
 
 
+@releases.needs("0.7.0")
 def that_firewall_on_the_only_upgraded_member(net):
-    releases.skip_without(releases.LAST)
-    s = Site(net, has_app=False, programs=releases.programs(net, releases.LAST))
+    """Followers of 0.7.0 cannot report past the firewall."""
+    s = Site(net, has_app=False, programs=releases.programs(net, "0.7.0"))
     s.c.stop("n1")
     del s.c.bins["n1"]
     s.c.start("n1")

@@ -138,9 +138,10 @@ def the_stored_backup_restores(options):
         check_rights(c)
 
 
+@releases.needs("0.7.0")
 def an_older_cluster_gets_the_job_as_if_it_were_new(options):
     with Cluster(options, "edits-old", nodes=1, start=False) as c:
-        c.bins["n1"] = releases.programs(options, releases.SEVENTH)
+        c.bins["n1"] = releases.programs(options, "0.7.0")
         with c.start_all().client() as client:
             c.tool("restore", STORED, c.via_nodes)
             equal(stats(client, EDITED, "state", "reserves", "releases"), ["delayed", 0, 0], "the edited job")

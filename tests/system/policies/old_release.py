@@ -6,7 +6,7 @@ from cbtest import releases, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal
 
-RELEASE = "2f245bae"
+RELEASE = "0.3.0"
 NEWER = ("rate=1000/d", "resend-window=1m", "on-duplicate=update", "group=json:0")
 
 
@@ -16,6 +16,7 @@ def old_tool(c, options):
     return tool
 
 
+@releases.needs(RELEASE)
 def backups_have_the_lowest_format(options):
     with Cluster(options, "formats", nodes=1) as c:
         old = old_tool(c, options)
@@ -34,6 +35,7 @@ def backups_have_the_lowest_format(options):
                   "policies")
 
 
+@releases.needs(RELEASE)
 def an_old_member_is_named(options):
     with Cluster(options, "source", nodes=1) as source, Cluster(options, "mixed", start=False) as c:
         source.tool("policy", "set", "t", *NEWER, source.via_nodes)
@@ -65,6 +67,7 @@ def an_old_member_is_named(options):
         equal(tool.json("restore", file, "--no-policies")["jobs"], 1, "jobs without their policies")
 
 
+@releases.needs(RELEASE)
 def an_old_leader_lists_no_failures(options):
     with Cluster(options, "old", nodes=1, start=False) as c:
         c.bins["n1"] = releases.programs(options, RELEASE)
@@ -74,5 +77,4 @@ def an_old_leader_lists_no_failures(options):
 
 
 if __name__ == "__main__":
-    releases.skip_without(RELEASE)
     testing.main([backups_have_the_lowest_format, an_old_member_is_named, an_old_leader_lists_no_failures])

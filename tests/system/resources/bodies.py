@@ -101,6 +101,7 @@ def reserved_and_peeked(options):
         equal(c.counter(leader, "body_bytes"), 0, "bytes of bodies")
 
 
+@testing.e2e
 def leader_killed(options):
     with Cluster(options, "bodies-kill", "--body-cache", CACHE, proxies=2) as c:
         jobs = put_all(c, 0, JOBS)
@@ -110,6 +111,7 @@ def leader_killed(options):
             c.kill(c.leader())
 
 
+@testing.long
 def all_killed(options):
     with Cluster(options, "bodies-restart", "--body-cache", CACHE) as c:
         jobs = put_all(c, 0, JOBS)
@@ -126,6 +128,7 @@ def all_killed(options):
             pass
 
 
+@testing.long
 def state_fetched(options):
     """By a node that was away for longer than the log goes back."""
     with Cluster(options, "bodies-fetch", "--body-cache", CACHE, "--memory-limit", "256m") as c:

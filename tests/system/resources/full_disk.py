@@ -117,6 +117,7 @@ def two_full_disks(options):
         check("OUT_OF_MEMORY" not in status_text(rig), "status still says that puts are refused")
 
 
+@testing.long
 def a_member_without_space_for_the_state(options):
     """It retries its fetch for ever. The log that the leader keeps for it must not fill the leader's disk."""
     def write_small_entries(count):

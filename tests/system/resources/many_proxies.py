@@ -12,6 +12,7 @@ from cbtest.testing import check, equal, say, until
 from workload import MIB, delete_many, put_many, small_cluster, wait_healthy
 
 PROXIES, FROZEN = 100, 50
+RELEASES = "0.1.0", "0.2.0", "0.3.0", "0.4.0"
 BURST_BYTES = 4 * MIB  # of each proxy; together more than a node's limit
 SIZES = 8000, 60_000, 4 * MIB
 PATIENCE_S = 300
@@ -129,20 +130,19 @@ def with_tls(options):
         bursts(c, SIZES)
 
 
+@releases.needs(*RELEASES)
 def released_proxies(options):
-    commits = releases.FIRST, releases.SECOND, releases.THIRD, releases.FOURTH
-    releases.skip_without()
-    programs = [releases.programs(options, commit) for commit in commits]
+    programs = [releases.programs(options, version) for version in RELEASES]
     with fleet(options, "released", bins={f"p{i + 1}": programs[i % len(programs)] for i in range(PROXIES)}) as c:
         bursts(c, SIZES)
 
 
+@releases.needs("0.4.0")
 def released_proxies_wait_for_a_stalled_disk(options):
     """A proxy whose job has arrived falls silent, and then reconnects. Neither may let further jobs in."""
-    releases.skip_without()
     flags = *NODE_FLAGS, "--memory-limit", "256m", "--session-timeout", "120s"
     with Cluster(options, "stalled", *flags, start=False, proxies=20, proxy_args=PROXY_FLAGS) as c:
-        c.bins.update({f"p{i + 1}": releases.programs(options, releases.FOURTH) for i in range(20)})
+        c.bins.update({f"p{i + 1}": releases.programs(options, "0.4.0") for i in range(20)})
         slow_disks.make_slowable(c).start_all()
         clients = [c.client(name, PATIENCE_S) for name in c.proxies]
         for client in clients:

@@ -7,7 +7,8 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal
 from commands import LINES, NEWER_BACKUP, NEWER_LINES, STORED_BACKUP, schedule
 
-WITHOUT_SCHEDULES, WITHOUT_MAX_LATE = "2f245bae", "2a020ae0"
+WITHOUT_SCHEDULES = "0.3.0"
+WITHOUT_MAX_LATE = "0.4.0"
 
 
 def before_and_after_the_upgrade(options, release, known, lines, backup):
@@ -34,16 +35,16 @@ def before_and_after_the_upgrade(options, release, known, lines, backup):
         old("verify", "plain")
 
 
+@releases.needs(WITHOUT_SCHEDULES)
 def release_without_schedules(options):
     before_and_after_the_upgrade(options, WITHOUT_SCHEDULES, "", LINES, STORED_BACKUP)
 
 
+@releases.needs(WITHOUT_MAX_LATE)
 def release_without_max_late(options):
     paused = LINES.splitlines(keepends=True)[0]  # a restore needs a cluster without jobs
     before_and_after_the_upgrade(options, WITHOUT_MAX_LATE, paused, NEWER_LINES, NEWER_BACKUP)
 
 
 if __name__ == "__main__":
-    releases.skip_without(WITHOUT_SCHEDULES)
-    releases.skip_without(WITHOUT_MAX_LATE)
     testing.main([release_without_schedules, release_without_max_late])

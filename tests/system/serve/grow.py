@@ -5,7 +5,7 @@
 
 import shlex
 
-from cbtest import lab, manual, serve
+from cbtest import lab, manual, serve, testing
 from cbtest.beanstalk import connect
 from cbtest.testing import equal, until
 
@@ -64,6 +64,7 @@ def without_tls(net):
     grow(net, uses_tls=False)
 
 
+@testing.long
 def with_tls(net):
     grow(net, uses_tls=True)
 

@@ -4,7 +4,7 @@
 import os
 import subprocess
 
-from cbtest import lab, repairs, serve
+from cbtest import lab, repairs, serve, testing
 from cbtest.beanstalk import connect
 from cbtest.testing import check, until
 
@@ -73,6 +73,7 @@ def quick(net):
     scenarios.lost_quorum()
 
 
+@testing.long
 def with_tls(net):
     scenarios = start(net, uses_tls=True)
     for command in "status", "member add n4=d:11301", "backup file", "tubes", "upgrade-plan", "can-stop n1", "doctor":
@@ -84,10 +85,12 @@ def with_tls(net):
     scenarios.lost_quorum()
 
 
+@testing.long
 def reset_majority(net):
     start(net).reset_majority()
 
 
+@testing.long
 def all_hosts_move(net):
     scenarios = start(net)
     for host in scenarios.hosts:

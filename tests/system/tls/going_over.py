@@ -31,10 +31,11 @@ def exchange(c, tls, load, i, name):
     load.work_on()
 
 
+@releases.needs("0.1.0")
 def going_over(options):
     with Cluster(options, "going-over", "--insecure", proxies=2, start=False) as c:
         tls = Bundles(c)
-        c.bins = dict.fromkeys([*c.names, *c.proxies], releases.programs(options))
+        c.bins = dict.fromkeys([*c.names, *c.proxies], releases.programs(options, "0.1.0"))
         for name in c.names:
             c.data[name] = tls.data(name)
             c.data[name].parent.mkdir(parents=True)
@@ -61,5 +62,4 @@ def going_over(options):
 
 
 if __name__ == "__main__":
-    releases.skip_without()
     testing.main([going_over])

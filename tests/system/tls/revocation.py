@@ -178,10 +178,10 @@ def a_revocation_is_never_undone(options):
         check(is_served(c, c.tls.bundle("admin")) and not is_served(c, first), "a list applies to another CA's names")
 
 
+@releases.needs("0.5.0")
 def beside_the_last_release(options):
-    releases.skip_without(releases.FIFTH)
     with Cluster(options, "mixed", tls=True, start=False) as c:
-        old = c.bins["n3"] = c.bins["p1"] = releases.programs(options, releases.FIFTH)
+        old = c.bins["n3"] = c.bins["p1"] = releases.programs(options, "0.5.0")
         subprocess.run([old / "coolbeans", "cluster", "bundle", "--dir", c.tls.ca, "operator", "ann"], check=True)
         for host in c.names:
             c.tls.install(host)

@@ -67,13 +67,13 @@ def a_dashboard_follows_a_renewal(options):
         until("a new connection", 60, lambda: user.status("GET", "jobs?tube=default") == 200)
 
 
+@releases.needs("0.2.0", "0.3.0")
 def earlier_releases_refuse_it(options):
-    for commit in "4865a57", "2f245bae":
-        releases.skip_without(commit)
-        with Cluster(options, commit, nodes=1, proxies=0, tls=True, start=False) as c:
-            c.bins["n1"] = releases.programs(options, commit)
+    for version in "0.2.0", "0.3.0":
+        with Cluster(options, version, nodes=1, proxies=0, tls=True, start=False) as c:
+            c.bins["n1"] = releases.programs(options, version)
             c.start_all()
-            equal(set(call_all(c, issue(c)).values()), {grpc.StatusCode.UNAVAILABLE}, f"the statuses of {commit}")
+            equal(set(call_all(c, issue(c)).values()), {grpc.StatusCode.UNAVAILABLE}, f"the statuses of {version}")
             c.wait_for_line("n1", "tls.refused", "role")
 
 

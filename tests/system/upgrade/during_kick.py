@@ -32,9 +32,10 @@ def check_kicked(c, tube, bodies):
     c.tool("clear", tube, "--yes", c.via_nodes, timeout=PATIENCE_S)
 
 
-def upgrade(options):
+@releases.needs(releases.LAST)
+def upgrade(options, version=releases.LAST):
     with Cluster(options, "during-kick", proxies=2, start=False) as c:
-        c.bins = dict.fromkeys([*c.names, *c.proxies], releases.programs(options, releases.LAST))
+        c.bins = dict.fromkeys([*c.names, *c.proxies], releases.programs(options, version))
         c.start_all()
         c.tool("policy", "set", "flood-*", "expire=24h", c.via_nodes)  # so that a kick changes each job's record
         kept = Kept(c)
@@ -58,6 +59,11 @@ def upgrade(options):
         check(not found, "\n".join(found))
 
 
+@releases.needs("0.7.0")
+def from_the_old_order(options):
+    """0.7.0 does not kick in the order of ids."""
+    upgrade(options, "0.7.0")
+
+
 if __name__ == "__main__":
-    releases.skip_without(releases.LAST)
-    testing.main([upgrade])
+    testing.main([upgrade, from_the_old_order])

@@ -17,7 +17,7 @@ def serves(c):
 
 def start(options, old):
     with Cluster(options, f"old-{old}", start=False) as c:
-        c.bins[old] = releases.programs(options)
+        c.bins[old] = releases.programs(options, "0.1.0")
         c.start_all()
         until("all have a leader", 30, lambda: all((s := c.status(n)) and s["leader"] for n in c.names))
         serves(c)
@@ -28,14 +28,15 @@ def start(options, old):
         serves(c)
 
 
+@releases.needs("0.1.0")
 def the_first_is_old(options):
     start(options, "n1")
 
 
+@releases.needs("0.1.0")
 def the_last_is_old(options):
     start(options, "n3")
 
 
 if __name__ == "__main__":
-    releases.skip_without()
     testing.main([the_first_is_old, the_last_is_old])

@@ -58,6 +58,8 @@ REQUESTS = [
     ["GET count?tube=reindex", "POST clear?"], ["GET count?tube=ledger&group=acme", "POST clear?"],
     ["GET redrive-count?tube=emails", "POST redrive?"], ["POST kick-buried?tube=emails"],
     ["POST pause?tube=emails&time=1h"], ["POST pause-group?tube=exports&group=7&time=1h"], ["GET outage?"],
+    ["POST run-schedule?schedule=nightly&tube=reports&expected=0"],
+    ["POST pause-schedule?schedule=nightly", "GET schedules?"], ["POST resume-schedule?schedule=nightly"],
 ]
 PASSED_ON = "list", "tube", "state", "kicks", "reserves", "fingerprint"
 EXIT_USAGE = 2
@@ -101,7 +103,7 @@ def differences(old, new):
 def stored_outcomes(release):
     """Returns the folder with the outcomes of that release. They hold while the code that measures them is the same."""
     code = [pathlib.Path(__file__), pathlib.Path(cluster.__file__), *sorted(ROOT.glob("tests/support/cbtest/*.py"))]
-    folder = CACHE / "outcomes" / release / digest(b"".join(path.read_bytes() for path in code))
+    folder = CACHE / "outcomes" / releases.TABLE[release].commit / digest(b"".join(path.read_bytes() for path in code))
     folder.mkdir(parents=True, exist_ok=True)
     return folder
 
@@ -222,11 +224,12 @@ def run_line(old, command, line, c, worker):
 
 def old_lines(options, old):
     with tempfile.TemporaryDirectory(dir=options.work) as folder:
-        archive = subprocess.check_output([*releases.GIT, "archive", options.release])
+        archive = subprocess.check_output([*releases.GIT, "archive", releases.TABLE[options.release].commit])
         subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
         return sorted({*tool_calls.in_manual(pathlib.Path(folder)), *tool_calls.in_help(old)})
 
 
+@releases.needs(releases.LAST)
 def command_lines(options):
     old = releases.programs(options, options.release)
     commands, cases, parsed = tool_calls.commands(old), {}, 0
@@ -263,8 +266,10 @@ def run_requests(requests, c, worker):
     return outcome
 
 
+@releases.needs(releases.LAST)
 def routes(options):
-    source = subprocess.check_output([*releases.GIT, "grep", "-h", '{"\\(GET\\|POST\\)"', options.release, "--",
+    commit = releases.TABLE[options.release].commit
+    source = subprocess.check_output([*releases.GIT, "grep", "-h", '{"\\(GET\\|POST\\)"', commit, "--",
                                       "src/ctl/*dashboard_api.c"], text=True)
     released = {" ".join(route) for route in re.findall(r'{"(\w+)", "([\w-]+)"', source)}
     equal(released - {request.partition("?")[0] for requests in REQUESTS for request in requests}, set(),
@@ -273,6 +278,7 @@ def routes(options):
                           for requests in REQUESTS})
 
 
+@releases.needs(releases.LAST)
 def abbreviations(options):
     """A new option can make the abbreviation of an old one ambiguous."""
     def unique(names):
@@ -290,9 +296,8 @@ if __name__ == "__main__":
         if pathlib.Path(hidden).is_dir():
             subprocess.run(["mount", "-t", "tmpfs", "none", hidden], check=True)
     parser = testing.parser(__doc__)
-    parser.add_argument("--release", default=releases.LAST, help="the commit to compare with")
+    parser.add_argument("--release", choices=releases.TABLE, default=releases.LAST, help="the version to compare with")
     parser.add_argument("--only", default="", metavar="PATTERN", help="run only the cases that match")
     parser.add_argument("--part", default="1/1", metavar="K/N", help="run every Nth case, from the Kth on")
     chosen = testing.parse(parser)
-    releases.skip_without(chosen.release)
     testing.main([abbreviations, routes, command_lines], chosen)

@@ -7,14 +7,7 @@ import re
 
 # (a pattern for the case, a pattern for its difference, words of its row in docs/reference/releases.md), such as
 # (r"^policy apply policies\.txt$", "exit status is 0, not 1", "`policy apply` with a lower `keep`")
-CORRECTIONS: list[tuple[str, str, str]] = [
-    # 0.7.0 retried the write for ever. At a stop it failed the job, and exited with 1.
-    (r"^work: logout", r"^(exit status( after SIGTERM)? is 0, not 1|lacks job 1: ready, 1 releases)$",
-     "discards output to a terminal that has hung up"),
-    (r"^work: logout (with SIGHUP ignored|after disown)$",
-     r"^(the worker is responsive, not hung|the order of runs is 1 2, not 1|lacks job 2: ready, 0 releases)$",
-     "discards output to a terminal that has hung up"),
-]
+CORRECTIONS: list[tuple[str, str, str]] = []
 
 
 def uncorrected(name, differences):

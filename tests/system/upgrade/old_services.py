@@ -288,6 +288,7 @@ def unexplained(options, name, kind, event):
     return left
 
 
+@releases.needs(releases.LAST)
 def events(options):
     cases = {name: (kind, EVENTS[event]) for program, kind in PROGRAMS.items() for event in EVENTS
              if (name := f"{program}: {event}") not in IMPOSSIBLE and re.search(options.only, name)}
@@ -297,8 +298,7 @@ def events(options):
 
 if __name__ == "__main__":
     parser = testing.parser(__doc__)
-    parser.add_argument("--release", default=releases.LAST, help="the commit to compare with")
+    parser.add_argument("--release", choices=releases.TABLE, default=releases.LAST, help="the version to compare with")
     parser.add_argument("--only", default="", metavar="PATTERN", help="run only the cases that match")
     chosen = testing.parse(parser)
-    releases.skip_without(chosen.release)
     testing.main([events], chosen)

@@ -17,8 +17,7 @@ PUT_MAX_S = 2
 FOLLOWS_S = 30
 PROXIES = 2
 LEVEL = 10  # of the present programs
-# commit: (its feature level, its exit status on a newer data directory)
-RELEASES = {releases.FIRST: (1, 1), releases.SECOND: (2, 78)}
+REFUSAL_STATUS = {"0.1.0": 1, "0.2.0": 78}  # of each release, on a newer data directory
 DAY_S = 86400
 PASSES = ("age", "time-left")  # of a job that nobody touches
 
@@ -178,7 +177,7 @@ def exchange(c, kept, load, name):
 
 
 def upgrade(options):
-    old, (old_level, refusal_status) = releases.programs(options, options.release), RELEASES[options.release]
+    old, old_level = releases.programs(options, options.release), releases.TABLE[options.release].level
     with Cluster(options, "upgrade", proxies=PROXIES, start=False) as c:
         c.bins = dict.fromkeys([*c.names, *c.proxies], old)
         kept = Kept(c.start_all())
@@ -189,7 +188,7 @@ def upgrade(options):
             load.work_on()
             first = rng.choice(c.names)
             exchange(c, kept, load, first)
-            go_back(c, first, old, refusal_status)
+            go_back(c, first, old, REFUSAL_STATUS[options.release])
             say(f"{first} is back")
             for name in order:
                 if name in c.names:
@@ -210,7 +209,7 @@ def upgrade(options):
 
 
 if __name__ == "__main__":
-    releases.skip_without()
+    releases.skip_without("0.1.0")
     parser = testing.parser(__doc__)
-    parser.add_argument("--release", choices=RELEASES, default=releases.FIRST, help="the commit to upgrade from")
+    parser.add_argument("--release", choices=REFUSAL_STATUS, default="0.1.0", help="the version to upgrade from")
     testing.main([upgrade], testing.parse(parser))

@@ -15,7 +15,6 @@ from cbtest.load import Loads
 from cbtest.service import Service
 from cbtest.testing import check, equal, say, until
 
-OLD_LEVELS = {releases.THIRD: 5, releases.FOURTH: 6, releases.FIFTH: 7, releases.SIXTH: 7, releases.SEVENTH: 8}
 RECEIPTS = 6  # the feature level of resend-window and groups
 POLICIES = {
     "load-*": ["dedup-window=1h", "unique=body", "max-attempts=1000"],
@@ -171,7 +170,7 @@ def upgrade_nodes(c, old, old_level, order, load, policies):
 
 
 def upgrade(options):
-    old, old_level = releases.programs(options, options.release), OLD_LEVELS[options.release]
+    old, old_level = releases.programs(options, options.release), releases.TABLE[options.release].level
     with Cluster(options, "with-policies", start=False) as c:
         proxy = start(c, old, old_level)
         kept, policies = Kept(c), Policies(c)
@@ -204,7 +203,7 @@ def upgrade(options):
 
 if __name__ == "__main__":
     parser = testing.parser(__doc__)
-    parser.add_argument("--release", choices=OLD_LEVELS, default=releases.FOURTH, help="the commit to upgrade from")
+    parser.add_argument("--release", choices=releases.TABLE, default=releases.LAST, help="the version to upgrade from")
     chosen = testing.parse(parser)
     releases.skip_without(chosen.release)
     testing.main([upgrade], chosen)
