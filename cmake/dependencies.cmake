@@ -117,5 +117,8 @@ pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 find_package(Threads REQUIRED)
 if(CB_TESTS)
   pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka) # unit tests
+  if(CMOCKA_VERSION VERSION_GREATER_EQUAL 2) # it deprecates assertions whose replacements cmocka 1 lacks
+    set_property(TARGET PkgConfig::CMOCKA APPEND PROPERTY INTERFACE_COMPILE_OPTIONS -Wno-deprecated-declarations)
+  endif()
   pkg_check_modules(FUSE3 IMPORTED_TARGET fuse3)            # lossfs of the chaos rig; the quick tests do without
 endif()

@@ -45,7 +45,7 @@ static void send_next(void *ctx, struct rpc_stream *s)
     rpc_stream_send(s, &message);
 }
 
-static void stop(const struct end *e, struct rpc_stream *s)
+static void stop_stream(const struct end *e, struct rpc_stream *s)
 {
     if (e->stop_at % 2 == 0) {
         rpc_stream_cancel(s);
@@ -69,7 +69,7 @@ static void on_message(void *ctx, struct rpc_stream *s, struct cb_span message)
         rpc_stream_resume_reading(s);
     }
     if (e->received == e->stop_at) {
-        stop(e, s);
+        stop_stream(e, s);
     }
 }
 

@@ -21,7 +21,7 @@ static void start(void)
     desk_join(&d, &b, "p2");
 }
 
-static void stop(void)
+static void finish(void)
 {
     desk_close(&a);
     desk_close(&b);
@@ -57,7 +57,7 @@ static void an_operation_waits_for_its_level(void **state)
     desk_ack(&d, &b, 0);
     assert_int_equal(desk_last(&b)->levels.cluster, 3);
     assert_true(is_logged(&b, CB_OP_KICK_IF));
-    stop();
+    finish();
 }
 
 static void start_at_level_3(void)
@@ -77,7 +77,7 @@ static void a_stream_cannot_send_operations_of_an_operator(void **state)
     desk_apply_all(&d);
     assert_int_equal(jsm_read_next_id(d.machine), 1);
     assert_string_equal(a.text, "RAISE_NEXT_ID needs the operator role");
-    stop();
+    finish();
 }
 
 static void a_session_is_detached_while_it_has_no_stream(void **state)
@@ -90,7 +90,7 @@ static void a_session_is_detached_while_it_has_no_stream(void **state)
     desk_apply_all(&d);
     assert_true(jsm_session_is_detached(session));
     assert_false(jsm_session_is_detached(jsm_session_find(d.machine, cb_span_str("p2"))));
-    stop();
+    finish();
 }
 
 struct caller {
@@ -134,7 +134,7 @@ static void a_call_below_its_level_names_the_members(void **state)
         call(&c, CB_OP_RAISE_NEXT_ID, 1,
              "needs feature level 3, but the cluster has level 1; upgrade old (not responding)"),
         PROPOSER_CALL_LATER);
-    stop();
+    finish();
     assert_int_equal(c.n_calls, 0);
 }
 
@@ -150,7 +150,7 @@ static void each_call_gets_its_own_replies(void **state)
     desk_apply_all(&d);
     assert_int_equal(first.last_id, 100000 + CB_OPERATIONS_MAX - 1);
     assert_int_equal(second.last_id, 200000 + CB_OPERATIONS_MAX - 1);
-    stop();
+    finish();
     assert_int_equal(first.n_calls + second.n_calls, 2);
 }
 
@@ -163,7 +163,7 @@ static void a_leader_that_steps_down_fails_its_calls(void **state)
     proposer_role(d.p, false, 4, "");
     assert_int_equal(c.n_calls, 1);
     assert_int_equal(c.last_id, 0);
-    stop();
+    finish();
 }
 
 static void a_full_cluster_logs_no_loaded_job(void **state)
@@ -177,7 +177,7 @@ static void a_full_cluster_logs_no_loaded_job(void **state)
     unsigned before = d.n_log;
     assert_int_equal(call(&c, CB_OP_LOAD_JOB, 1, ""), PROPOSER_CALL_FULL);
     assert_int_equal(d.n_log, before);
-    stop();
+    finish();
 }
 
 int main(void)

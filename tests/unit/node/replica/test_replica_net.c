@@ -109,7 +109,7 @@ static void forget(struct member *m)
     m->n_received = 0;
 }
 
-static void stop(struct pair *p, struct member *m)
+static void stop_member(struct pair *p, struct member *m)
 {
     link_destroy(m->net.link, on_destroyed, m);
     while (!m->is_destroyed) {
@@ -123,7 +123,7 @@ static int tear_down(void **state)
     struct pair *p = *state;
     for (size_t i = 0; i < 2; i++) {
         if (!p->m[i].is_destroyed) {
-            stop(p, &p->m[i]);
+            stop_member(p, &p->m[i]);
         }
     }
     uv_close((uv_handle_t *)&p->wake, NULL);
