@@ -385,6 +385,7 @@ static void open_directory(struct node *n)
     node_options_set_recovery(n->options, NULL);
     upkeep_room_prepare(path);
     upkeep_disk_check(path);
+    upkeep_disk_check_size(path, n->options->reserve_space);
     datadir_open(&n->dir, path, n->options->name, wake, &n->durable);
     upkeep_disk_clean(path);
 }

@@ -66,6 +66,10 @@ def check_c(name, lines):
             found.append(f"{name}:{number}: {len(line)} columns, at most {COLUMNS}")
         if "\t" in line:
             found.append(f"{name}:{number}: a tab")
+        if name.startswith(("tests/unit/", "tests/model/")) and re.search(r"\bstop\(", line):
+            found.append(f"{name}:{number}: stop() is a macro of cmocka 2")
+        if "FUSE_SUPER_MAGIC" in line:
+            found.append(f"{name}:{number}: the headers of RHEL 9 lack this constant; write the number")
     if len(lines) > FILE_LINES:
         found.append(f"{name}: {len(lines)} lines, at most {FILE_LINES}: split it")
     for number, function, length in functions(lines):
@@ -144,6 +148,8 @@ GOOD = {"src/node/a.h": HEADER % "int a_f(void);", "src/node/a.c": BODY % "    r
 BAD = [
     ("a long line", {"src/node/a.c": BODY % ("    /* " + "x" * 100 + " */\n")}, "columns"),
     ("a tab", {"src/node/a.c": BODY % "\treturn 0;\n"}, "a tab"),
+    ("a macro of cmocka 2", {"tests/unit/test_a.c": "static void stop(int fd);\n"}, "cmocka 2"),
+    ("a constant of a later kernel", {"src/node/a.c": BODY % "    return FUSE_SUPER_MAGIC;\n"}, "RHEL 9"),
     ("a trailing space", {"scripts/x": "echo \n"}, "end of the line"),
     ("a long function", {"src/node/a.c": BODY % ("    f();\n" * 99)}, "a_f has 101 lines"),
     ("a long file", {"src/node/a.c": BODY % "" + "int x;\n" * 700}, "split it"),

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <linux/magic.h>
 #include <stdio.h>
@@ -11,6 +12,8 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
+#include "common/sys/cb_advice.h"
 #include "common/sys/cb_errno.h"
 #include "common/sys/cb_file.h"
 #include "common/sys/cb_log.h"
@@ -32,15 +35,15 @@ static const struct file_system {
     {"SMB", SMB_SUPER_MAGIC, true},
     {"SMB", CIFS_SUPER_MAGIC, true},
     {"SMB", SMB2_SUPER_MAGIC, true},
-    {"FUSE", FUSE_SUPER_MAGIC, false},
     {"9p", V9FS_MAGIC, false},
     {"AFS", AFS_FS_MAGIC, false},
     {"AFS", AFS_SUPER_MAGIC, false},
     {"CephFS", CEPH_SUPER_MAGIC, false},
     {"Coda", CODA_SUPER_MAGIC, false},
     {"OCFS2", OCFS2_SUPER_MAGIC, false},
-    /* linux/magic.h lacks these. */
+    /* linux/magic.h lacks these, at least in RHEL 9. */
     {"BeeGFS", 0x19830326, false},
+    {"FUSE", 0x65735546, false},
     {"GFS2", 0x01161970, false},
     {"GPFS", 0x47504653, false},
     {"Lustre", 0x0bd00bd0, false},
@@ -135,6 +138,33 @@ void upkeep_disk_check(const char *data_dir)
     if (is_first_start) {
         check_room(data_dir);
     }
+}
+
+/* Returns UINT64_MAX if the size of the folder's file system is unknown. */
+static uint64_t volume_size(const char *data_dir, const char *name)
+{
+    char path[PATH_MAX];
+    struct statfs fs;
+    datadir_path(data_dir, name, path);
+    bool is_known = statfs(path, &fs) == 0 || (errno == ENOENT && statfs(data_dir, &fs) == 0);
+    return is_known && fs.f_blocks > 0 ? fs.f_blocks * (uint64_t)fs.f_frsize : UINT64_MAX;
+}
+
+void upkeep_disk_check_size(const char *data_dir, uint64_t reserve)
+{
+    uint64_t size = cb_min(volume_size(data_dir, "raft"), volume_size(data_dir, "state"));
+    if (reserve == 0 || cb_excess(size, FIRST_ROOM) >= reserve) {
+        return;
+    }
+    struct cb_buf fix = CB_BUF_NULL;
+    cb_advice_append(&fix, &(struct cb_advice){.kind = cb_installation_own()},
+                     "enlarge it, or lower reserve-space in {node settings}");
+    cb_log(CB_LOG_WARN, "disk.too_small",
+           "dir=%s size_mib=%" PRIu64 " reserve_mib=%" PRIu64
+           " msg=\"the volume has no space for jobs beyond the reserve; %.*s\"",
+           data_dir, size / CB_MIB, reserve / CB_MIB, (int)cb_buf_len(&fix),
+           (const char *)cb_buf_span(&fix).ptr);
+    cb_buf_fini(&fix);
 }
 
 void upkeep_disk_clean(const char *data_dir)

@@ -27,6 +27,7 @@ static char data_dir[64];
 static int tmpfile_error;    /* 0: none */
 static off_t room = 1 << 30; /* for one file */
 static uint32_t data_type, log_type;
+static uint64_t data_mib, log_mib, reserve_mib;
 static int exit_status;
 
 /* Before libc's. */
@@ -45,7 +46,10 @@ int open(const char *path, int flags, ...)
 
 int statfs(const char *path, struct statfs *fs)
 {
-    *fs = (struct statfs){.f_type = strstr(path, "/raft") != NULL ? log_type : data_type};
+    bool is_log = strstr(path, "/raft") != NULL;
+    *fs = (struct statfs){.f_type = is_log ? log_type : data_type,
+                          .f_frsize = 1 << 20,
+                          .f_blocks = is_log ? log_mib : data_mib};
     return 0;
 }
 
@@ -61,6 +65,8 @@ static int setup(void **state)
     tmpfile_error = EOPNOTSUPP;
     data_type = log_type = OVERLAYFS_SUPER_MAGIC;
     room = 1 << 30;
+    data_mib = log_mib = 1024;
+    reserve_mib = 256;
     memcpy(base, "/tmp/cb-disk-XXXXXX", sizeof(base));
     assert_non_null(mkdtemp(base));
     (void)snprintf(data_dir, sizeof(data_dir), "%s/data", base);
@@ -87,6 +93,7 @@ static const char *check_disk(void)
     if (child == 0) {
         (void)dup2(out[1], STDERR_FILENO);
         upkeep_disk_check(data_dir);
+        upkeep_disk_check_size(data_dir, reserve_mib << 20);
         _exit(0);
     }
     assert_int_equal(close(out[1]), 0);
@@ -167,7 +174,8 @@ static void only_warns_where_an_earlier_release_ran(void **state)
 static void warns_on_other_shared_file_systems(void **state)
 {
     (void)state;
-    const uint32_t types[] = {FUSE_SUPER_MAGIC, V9FS_MAGIC, CEPH_SUPER_MAGIC, OCFS2_SUPER_MAGIC};
+    const uint32_t fuse = 0x65735546;
+    const uint32_t types[] = {fuse, V9FS_MAGIC, CEPH_SUPER_MAGIC, OCFS2_SUPER_MAGIC};
     for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
         data_type = types[i];
         expect(0, "disk.unsupported");
@@ -185,6 +193,24 @@ static void refuses_a_full_disk_at_the_first_start_alone(void **state)
     assert_string_equal(check_disk(), "");
 }
 
+static void warns_of_a_volume_that_the_reserve_fills(void **state)
+{
+    (void)state;
+    log_mib = 256;
+    expect(0, "disk.too_small");
+    log_mib = 1024;
+    data_mib = 270; /* the node's own files need the rest */
+    assert_int_equal(setenv("COOLBEANS_INSTALLATION", "serve", 1), 0);
+    expect(0, "--node-options");
+    data_mib = 300;
+    assert_string_equal(check_disk(), "");
+    data_mib = 0; /* unknown */
+    assert_string_equal(check_disk(), "");
+    data_mib = 20;
+    reserve_mib = 0;
+    assert_string_equal(check_disk(), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -194,6 +220,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(warns_on_other_shared_file_systems, setup, teardown),
         cmocka_unit_test_setup_teardown(refuses_a_full_disk_at_the_first_start_alone, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(warns_of_a_volume_that_the_reserve_fills, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
