@@ -23,7 +23,7 @@ final class Queue extends BeanstalkdQueue
     /** @var array<string, bool> for each tube of the worker, whether it was empty since the last job or wait */
     private array $wasEmpty = [];
 
-    public function __construct(public Client $client, string $default, int $ttr, int $blockFor, bool $afterCommit)
+    public function __construct(public Client $client, mixed $default, int $ttr, int $blockFor, bool $afterCommit)
     {
         $this->default = $default;
         $this->timeToRun = $ttr;
@@ -116,6 +116,12 @@ final class Queue extends BeanstalkdQueue
     public function expectQueues(string ...$queues): void
     {
         $this->wasEmpty += array_fill_keys(array_map([$this, 'getQueue'], $queues), false);
+    }
+
+    /** Laravel passes a name on as it is, and the stock driver lets PHP convert a number or a Stringable. */
+    public function getQueue(mixed $queue): string
+    {
+        return (string) parent::getQueue($queue);
     }
 
     public function deleteMessage(mixed $queue, mixed $id): void

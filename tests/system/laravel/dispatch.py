@@ -34,6 +34,22 @@ def groups_reach_the_payload(options):
         equal(app.state(1), "ready", "a job after a dispatch to an invalid queue")
 
 
+def queue_names_need_not_be_strings(options):
+    with application(options) as app:
+        app.connection["queue"] = 7
+        app.php("""foreach ([42, Illuminate\\Support\\Str::of('mail'), null] as $name) {
+                       dispatch((new Task('a'))->onQueue($name));
+                       Queue::later(0, new Task('b'), '', $name);
+                       Queue::bulk([new Task('c')], '', $name);
+                   }""")
+        equal([app.tool.json("show", job)["tube"] for job in range(1, 10)], ["42"] * 3 + ["mail"] * 3 + ["7"] * 3,
+              "the tubes")
+        app.php("Queue::push(new Task('a'), '', -1)", fails=True)  # no tube name begins with a hyphen
+        equal(app.php("Queue::pop(42)->delete(); echo Queue::size(42)"), "2", "the size after a pop")
+        app.work("--queue=42,7")
+        equal(app.php("echo Queue::size(42), Queue::size(), Queue::size('mail')"), "003", "the sizes after the work")
+
+
 def serve_windows(app, code, windows):
     """Acts as a server that replies only to complete windows, of these sizes. It closes instead of its last reply."""
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -238,4 +254,4 @@ if __name__ == "__main__":
     testing.main([groups_reach_the_payload, bulk_is_pipelined, bulk_stops_at_a_refusal, bulk_waits_for_the_commit,
                   producers_reconnect, children_have_their_own_connections, a_dispatch_gives_up_before_a_worker,
                   block_for_waits_only_without_jobs, schedules_go_where_a_dispatch_goes,
-                  schedules_run_a_class, the_zip_is_complete])
+                  schedules_run_a_class, queue_names_need_not_be_strings, the_zip_is_complete])
