@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_installed.h"
 
@@ -70,6 +71,15 @@ bool ctl_expiry_has_certificate(const struct wire_status *status)
     return counter(status, "certificate_expires_s") != 0;
 }
 
+static void add_identity(struct ctl_expiry *e, uint64_t now_s)
+{
+    /* A team cannot run `doctor`. */
+    const struct ctl_certificate own = ctl_installed_certificate();
+    const struct certificate tool = {"this tool's identity", cb_span_str(own.name), own.expires_s,
+                                     own.renew_by_s, "Renew it with 'coolbeans cluster renew'."};
+    add(e, &tool, now_s);
+}
+
 void ctl_expiry_add(struct ctl_expiry *e, const struct wire_status *status)
 {
     const uint64_t now_s = status->wall_ms / 1000;
@@ -84,9 +94,16 @@ void ctl_expiry_add(struct ctl_expiry *e, const struct wire_status *status)
                                         ASK_DOCTOR};
         add(e, &its, now_s);
     }
-    /* A team cannot run `doctor`. */
-    const struct ctl_certificate own = ctl_installed_certificate();
-    const struct certificate tool = {"this tool's identity", cb_span_str(own.name), own.expires_s,
-                                     own.renew_by_s, "Renew it with 'coolbeans cluster renew'."};
-    add(e, &tool, now_s);
+    add_identity(e, now_s);
+}
+
+void ctl_expiry_warn_of_identity(void)
+{
+    static bool has_warned;
+    struct ctl_expiry e = {0};
+    add_identity(&e, cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S);
+    if (e.warning[0] != '\0' && !has_warned) {
+        has_warned = true;
+        fprintf(stderr, "warning: %s\n", e.warning);
+    }
 }

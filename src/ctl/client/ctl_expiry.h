@@ -1,7 +1,7 @@
-/* When `doctor`, `status` and the dashboard warn that a certificate or its CA expires.
+/* When the tool and the dashboard warn that a certificate or its CA expires.
  *
  * Owns:     nothing.
- * Threads:  any. */
+ * Threads:  one. */
 #ifndef CB_CTL_CLIENT_CTL_EXPIRY_H
 #define CB_CTL_CLIENT_CTL_EXPIRY_H
 
@@ -25,5 +25,8 @@ struct ctl_expiry {
 
 /* Adds the node that sent `status`, its proxies, and this tool's identity, by that node's clock. */
 void ctl_expiry_add(struct ctl_expiry *e, const struct wire_status *status);
+
+/* Prints one line on stderr if the identity in use is due for renewal, once per process. */
+void ctl_expiry_warn_of_identity(void);
 
 #endif

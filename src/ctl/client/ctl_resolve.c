@@ -7,6 +7,7 @@
 #include "common/sys/cb_config.h"
 #include "common/wire/wire_jobs.h"
 #include "ctl/client/ctl_change.h"
+#include "ctl/client/ctl_expiry.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
@@ -437,8 +438,10 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
     r->targets.ns = c->scope == CLI_SCOPED ? cli->ns : NULL;
     r->identity = ctl_installed_identity();
     ctl_installed_services(&r->services);
-    if (!select_cluster(r) || !load_identity(r) || !take_namespace_of_identity(r) ||
-        !connect_targets(r)) {
+    bool ok = select_cluster(r) && load_identity(r) && take_namespace_of_identity(r) &&
+              connect_targets(r);
+    ctl_expiry_warn_of_identity();
+    if (!ok) {
         return NULL;
     }
     /* The nodes refuse a viewer's changes, but a proxy's port serves anyone who reaches it. */

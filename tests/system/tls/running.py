@@ -98,6 +98,25 @@ def a_persons_bundle_and_the_ca(options):
                   condition=lambda: "admin" not in dashboard.call(url, "GET", "overview")["cluster"]["expiry"])
 
 
+def each_command_warns_of_its_own_bundle(options):
+    def run(words, days, age_days):
+        c.tool("cluster", "renew", "--dir", "shop", "--days", days, "admin", prefix=days_ago(age_days))
+        done = c.tool(*words, c.via_nodes, code=None)
+        return done.returncode, done.stdout, done.stderr.splitlines()
+
+    with Cluster(options, "own", nodes=1, start=False) as c:
+        c.use_tls(Bundles(c, days=3650, age_days=800))
+        c.start_all()
+        until("policies can be set", SOON_S,
+              lambda: c.tool("policy", "set", "mail", "max-attempts=3", c.via_nodes, code=None).returncode == 0)
+        for words in ["backup", c.dir / "backup"], ["policy", "list", "--json"], ["pause", "default", "0"], ["show", 9]:
+            code, output, errors = run(words, 730, 690)
+            due = run(words, 730, 715)
+            equal((due[0], due[1], due[2][1:]), (code, output, errors), f"{words[0]} apart from the warning")
+            check(due[2] and "admin" in due[2][0], f"{words[0]} does not warn: {due}")
+        equal(run(["tubes"], 7, 1)[2], [], "the warning for a new short-lived bundle")
+
+
 def a_follower_without_a_proxy(options):
     with Cluster(options, "follower", start=False) as c:
         c.use_tls(Bundles(c, days=200, age_days=98))
@@ -116,4 +135,4 @@ def a_follower_without_a_proxy(options):
 
 if __name__ == "__main__":
     testing.main([an_expiry, a_warning_comes_first, a_persons_bundle_and_the_ca, a_follower_without_a_proxy,
-                  an_issuing_ca_without_its_root])
+                  each_command_warns_of_its_own_bundle, an_issuing_ca_without_its_root])

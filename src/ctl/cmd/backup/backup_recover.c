@@ -9,6 +9,7 @@
 #include "common/sys/cb_file.h"
 #include "ctl/archive/overdue.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_expiry.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/cmd/backup/backup_run.h"
@@ -312,6 +313,7 @@ static bool recover(struct backup_run *r)
     if (!ctl_installed_use(&identity, r->error) || !backup_run_become_owner(r, r->data_dir)) {
         return false;
     }
+    ctl_expiry_warn_of_identity();
     if (access(r->data_dir, F_OK) != 0 && errno == ENOENT) {
         return CB_FAIL(r->error, SURVIVOR_NO_DATA, r->data_dir);
     }
