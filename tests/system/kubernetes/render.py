@@ -9,9 +9,10 @@ import subprocess
 
 import chart
 from chart import IMAGE, NAME
-from pod import SEARCH, Pod, Site
+from pod import DNS_SERVER, SEARCH, Pod, Site
 from cbtest import ROOT, dashboard, lab
 from cbtest.beanstalk import Client, Closed, connect
+from cbtest.bundles import days_ago
 from cbtest.testing import check, equal, until
 
 SHOP = "proxy.namespaces[0].name=shop,proxy.namespaces[0].port=11310,proxy.namespaces[0].may=put+read"
@@ -149,6 +150,50 @@ def shrinking_while_no_member_replies(net):
         check(text in pods[replicas].log("check"), pods[replicas].log("check"))
 
 
+def a_certificate_that_the_check_cannot_use(net):
+    """One node stands in for the cluster."""
+    def secret(bundle):
+        text = (net.dir / bundle).read_text()
+        return {"tls.key": text, "tls.crt": "", "ca.crt": ""}
+
+    def check_exits(name, bundle, code):
+        found["Secret"] = bundle and secret(bundle)
+        pod = Pod(site, name, hook)
+        equal(pod.processes["check"].wait(120), code, f"the hook's exit status for {name} ({pod.log('check')})")
+        equal("--no-hooks" in pod.log("check"), code == 1, f"whether it names --no-hooks for {name}")
+
+    hook, found = hook_job("tls.source=secret")["spec"]["template"]["spec"], {}
+    site = Site(net, lambda kind, _name: found[kind])
+    c, address = site.launcher, f"{DNS_SERVER}:11301"
+    digest = chart.render("tls.source=secret")["ConfigMap", NAME]["data"]["tool.conf"].splitlines()[0]
+    found["ConfigMap"] = {"tool.conf": f"{digest}\nnodes = {address}\n"}
+    for ca in "ca", "other":
+        c.tool("cluster", "new", "q", "--dir", net.dir / ca, f"n1={address}", prefix=days_ago(800))
+    for name, age_days in ("due", 715), ("gone", 0):
+        c.tool("cluster", "bundle", "--dir", net.dir / "ca", "operator", name, prefix=days_ago(age_days))
+    c.tool("cluster", "revoke", "--dir", net.dir / "ca", "gone")
+    c.tool("cluster", "renew", "--dir", net.dir / "ca", "n1")
+    c.tool("cluster", "renew", "--dir", net.dir / "other", "admin")
+
+    def start_node(name, flag, identity):
+        node = c.spawn(name, net.bin / "coolbeans-node", "--name=n1", f"--data-dir={net.dir / name}",
+                       f"--cluster=n1={address}", flag)
+        until("the node replies", 60,
+              lambda: c.tool("member", "list", f"--nodes={address}", identity=identity, code=None).returncode == 0)
+        return node
+
+    plain = start_node("plain", "--insecure", "none")
+    check_exits("turning-on-tls", "ca/due.bundle", 0)
+    check_exits("no-secret", None, 0)
+    plain.terminate()
+    plain.wait(60)
+    start_node("secure", f"--tls-cert={net.dir}/ca/n1.bundle", net.dir / "ca/due.bundle")
+    check_exits("due", "ca/due.bundle", 0)
+    check_exits("expired", "ca/admin.bundle", 1)
+    check_exits("revoked", "ca/gone.bundle", 1)
+    check_exits("other-ca", "other/admin.bundle", 1)
+
+
 chart.need("helm")
 lab.main([bad_values, durations, every_option_can_be_set, versions, bootstrap,
-          a_changed_job_has_a_new_name, shrinking_while_no_member_replies])
+          a_changed_job_has_a_new_name, shrinking_while_no_member_replies, a_certificate_that_the_check_cannot_use])

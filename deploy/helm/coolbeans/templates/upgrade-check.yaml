@@ -33,7 +33,15 @@ spec:
             - /bin/sh
             - -c
             - |
-              if ! members=$(coolbeans member list --timeout 5s); then
+              if ! members=$(coolbeans member list --timeout 5s 2>&1); then
+                echo "$members"
+                # The tool names the folder if it cannot load the certificate. The other texts are refusals in a handshake.
+                if [ -e /etc/coolbeans/tls.crt ] && [ -e /etc/coolbeans/tool.conf ] &&
+                   echo "$members" | grep -q -e /etc/coolbeans -e "this client's certificate" -e "not signed by a CA"; then
+                  echo "Nothing can be checked with the certificate in the Secret {{ include "coolbeans.secret" (list $ "operator") }}."
+                  echo "Renew or replace it, or add --no-hooks to continue without the check."
+                  exit 1
+                fi
                 # The mounted list is still that of the running release. A rollback uses this hook as it was first rendered.
                 if grep -qs '[ ,]{{ $name }}-{{ .Values.replicas }}\.' /etc/coolbeans/*.conf; then
                   echo "Cannot lower replicas to {{ .Values.replicas }}: no member replies. Repair the cluster first."
