@@ -30,6 +30,7 @@ MACHINES = ("tests/package/lib.sh", "tests/package/machine.sh")
 # row here that matches FOLDER/TEST. A test that matches no row depends on the whole tree.
 ALSO_READS: dict[str, Paths] = {
     "tests/unit/*": ("tests/model", "tests/sim"),
+    "tests/unit/cbtest_marks": ("tests/system/CMakeLists.txt",),
     "tests/model/*": (),
     "tests/sim/*": ("tests/model",),
     "tests/sim/sim_tool_ledger": ("tests/lint/lintlib.py",),

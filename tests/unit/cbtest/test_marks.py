@@ -1,0 +1,107 @@
+"""The marks of a script's functions decide which tests CMake registers, with which labels and releases."""
+
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+import unittest.mock
+
+from cbtest import ROOT, releases, testing
+
+PROJECT = """cmake_minimum_required(VERSION 3.25)
+project(marks NONE)
+enable_testing()
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY bin)
+function(cb_add_test name label timeout)
+  add_test(NAME ${name} COMMAND ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS ${label})
+endfunction()
+add_subdirectory(tests)
+"""
+TABLE = "1.0.0 aaaaaaa 1\n1.1.0 bbbbbbb 1\n"
+
+
+def script(**marks):
+    functions = "".join(f"{mark}\ndef {name}(options): pass\n" for name, mark in marks.items())
+    return f'OLD = "1.0.0", releases.LAST\n{functions}testing.main([{", ".join(marks)}])\n'
+
+
+def registered(label, text, table=TABLE):
+    """Returns {test: (label, arguments, releases)} for the script f/s.py, or None if CMake refuses it."""
+    with tempfile.TemporaryDirectory() as folder:
+        root = pathlib.Path(folder)
+        files = {"CMakeLists.txt": PROJECT, "tests/releases.txt": table, "tests/system/f/s.py": text,
+                 "tests/system/f/CMakeLists.txt": f"cb_system_test(s {label})\n",
+                 **{f"tests/{name}/CMakeLists.txt": "" for name in "support history fuzz model sim lint".split()}}
+        for name, content in files.items():
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
+            (root / name).write_text(content)
+        shutil.copytree(ROOT / "tests/support/cbtest", root / "tests/support/cbtest")
+        for name in "tests/run", "tests/CMakeLists.txt", "tests/system/CMakeLists.txt":
+            shutil.copy(ROOT / name, root / name)
+        if subprocess.run(["cmake", "-G", "Ninja", "-S", root, "-B", root / "build", f"-DCB_PYTHON3={sys.executable}"],
+                          capture_output=True, check=False).returncode:
+            return None
+        listing = subprocess.check_output(["ctest", "--test-dir", root / "build", "--show-only=json-v1", "-R", "^f_",
+                                           "-FA", ".*"])
+    found = {}
+    for test in json.loads(listing)["tests"]:
+        properties, words = {item["name"]: item["value"] for item in test["properties"]}, test["command"]
+        needed = properties.get("FIXTURES_REQUIRED", [])
+        found[test["name"]] = (*properties["LABELS"], words[words.index("bin") + 1:], needed)
+        assert properties["ENVIRONMENT"] == [f"CBTEST_RELEASES={','.join(needed)}"], properties
+    return found
+
+
+class Registration(unittest.TestCase):
+    MIXED = script(a="", b="@testing.e2e", c="@testing.long", d="@releases.needs(*OLD)", e='@releases.needs("1.1.0")')
+
+    def test_each_function_runs_once_under_its_label(self):
+        self.assertEqual(registered("short", self.MIXED), {
+            "f_s": ("short", [f"--without={name}" for name in "becd"], []),
+            "f_s_e2e": ("e2e", ["b", "e"], ["1.1.0"]),
+            "f_s_long": ("long", ["c"], []),
+            "f_s_old": ("long", ["d"], ["1.0.0", "1.1.0"])})
+
+    def test_a_long_script_is_one_test(self):
+        self.assertEqual(registered("long", self.MIXED), {"f_s": ("long", [], ["1.0.0", "1.1.0"])})
+
+    def test_a_new_row_moves_a_fixed_version_out_of_ci(self):
+        fixed, last = script(a='@releases.needs("1.1.0")'), script(a="@releases.needs(releases.LAST)")
+        longer = TABLE + "1.2.0 ccccccc 2\n"
+        self.assertEqual(registered("e2e", fixed), {"f_s": ("e2e", [], ["1.1.0"])})
+        self.assertEqual(registered("e2e", fixed, longer), {"f_s_old": ("long", ["a"], ["1.1.0"])})
+        self.assertEqual(registered("e2e", last, longer), {"f_s": ("e2e", [], ["1.2.0"])})
+
+    def test_an_unknown_version_is_refused(self):
+        self.assertIsNone(registered("e2e", script(a='@releases.needs("1.0")')))
+
+
+class Running(unittest.TestCase):
+    def test_a_release_without_a_mark_is_refused(self):
+        with unittest.mock.patch.dict(os.environ, CBTEST_RELEASES="0.2.0"), \
+                unittest.mock.patch.object(releases, "_build"), self.assertRaises(testing.Failure):
+            releases.programs(None, "0.1.0")
+
+    def test_a_missing_commit_skips_before_any_function_runs(self):
+        ran = []
+
+        def first(_options):
+            ran.append(first)
+
+        @releases.needs("0.1.0")
+        def second(_options):
+            ran.append(second)
+
+        with unittest.mock.patch.dict(releases.TABLE, {"0.1.0": releases.Release("0" * 40, 1)}), \
+                self.assertRaises(SystemExit) as end:
+            testing.main([first, second], testing.parser("").parse_args([]))
+        self.assertEqual((end.exception.code, ran), (testing.SKIPPED, []))
+
+
+if __name__ == "__main__":
+    unittest.main()
