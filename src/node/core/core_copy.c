@@ -105,7 +105,7 @@ static bool is_over(const struct copy *k, uint64_t now)
 {
     uint64_t most_ms = CB_STATE_COPY_MS + k->parts * PART_MS;
     return now - k->asked_ns > CB_STATE_COPY_IDLE_MS * CB_NS_PER_MS ||
-           (!k->is_last && now - k->begun_ns > most_ms * CB_NS_PER_MS);
+           (!k->is_read && now - k->begun_ns > most_ms * CB_NS_PER_MS);
 }
 
 void core_copy_timer_fired(struct core *c)
@@ -115,7 +115,7 @@ void core_copy_timer_fired(struct core *c)
     {
         struct copy *k = CB_CONTAINER(it, struct copy, link);
         if (!k->is_dropped && is_over(k, now)) {
-            cb_log(k->is_last ? CB_LOG_INFO : CB_LOG_WARN, "state.copy-ended",
+            cb_log(k->is_read ? CB_LOG_INFO : CB_LOG_WARN, "state.copy-ended",
                    "member=%" PRIu64 " parts=%" PRIu64, k->member, k->parts);
             drop(k, CORE_STATE_UNKNOWN);
         }
@@ -307,7 +307,7 @@ void core_state_asked(struct core *c, uint64_t from, const struct core_state_ask
         return;
     }
     k->asked_ns = cb_clock_monotonic_ns(c->env.clock);
-    if (ask->part == k->parts && !k->is_last) {
+    if (ask->part == k->parts && !k->is_read) {
         ask_next(k, call);
     } else if (ask->part + 1 == k->parts && !k->is_working) {
         answer_part(k, call);

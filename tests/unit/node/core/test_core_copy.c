@@ -316,6 +316,28 @@ static void a_crash_frees_copies(void **state)
     assert_int_equal(core_stored_applied(r->core).index, JOBS + 2);
 }
 
+/* The worker has made the part, but its callback has not run on the loop yet. */
+static void a_repeated_request_for_the_last_part_is_kept(void **state)
+{
+    struct core_rig *r = &((struct core_pair *)*state)->leader;
+    core_pair_fill(*state);
+    struct rig_answer a = begin_copy(r, FOLLOWER);
+    struct core_state_ask q = {.copy = a.part.copy};
+    while (!a.part.is_last) {
+        cb_buf_fini(&a.bytes);
+        q.part++;
+        core_pair_ask(r, FOLLOWER, &q, CALL(1));
+        const struct rig_work w = r->works[--r->n_works];
+        w.run(w.arg);
+        core_pair_ask(r, FOLLOWER, &q, CALL(2));
+        w.done(w.arg);
+        assert_refused(r, CALL(1), CORE_STATE_UNKNOWN);
+        a = core_rig_answer(r);
+        assert_int_equal(a.part.result, CORE_STATE_PART);
+    }
+    cb_buf_fini(&a.bytes);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, core_pair_init, core_pair_fini)
 
 int main(void)
@@ -336,6 +358,7 @@ int main(void)
         T(what_cannot_be_read_is_said),
         T(a_state_from_before_a_dispute_goes_to_members_only),
         T(a_disputed_state_is_not_handed_out),
+        T(a_repeated_request_for_the_last_part_is_kept),
         T(a_stop_answers_all),
         T(a_crash_frees_copies),
     };
