@@ -16,6 +16,11 @@
 #define EVIDENCE_NS SECONDS(5)
 #define SHORTAGE_NS SECONDS(16)
 #define EVENTS_MAX 3
+/* A pod lives long enough to report, and stays down until its report has expired. */
+#define POD_UP_NS SECONDS(8)
+#define POD_DOWN_NS SECONDS(4)
+/* With this many, one ends more often than the leader can confirm a gain. */
+#define PODS_MIN 3
 /* A member's host has its id. A proxy elsewhere has a host of its own. */
 #define HOSTS (SIM_NODES_MAX + 1 + SIM_PROXIES_MAX)
 
@@ -39,6 +44,8 @@ struct sim_firewall {
     uint64_t event_ns;    /* of the next event, or of the end */
     uint64_t shortage_ns; /* when a shortage of disk space began or ended; 0: there was none */
     bool is_short;
+    /* When each proxy next starts or ends; 0: it is no pod, and keeps running. */
+    uint64_t pod_ns[SIM_PROXIES_MAX];
 };
 
 /* ---- who can use whom ---- */
@@ -85,8 +92,9 @@ static void apply_rules(struct sim *s)
             } else if (!is_open && s->cut[place][n->id] == 0) {
                 sim_reach_block(p, n, false);
             }
-            paths.of[p->number] |= (uint32_t)(is_open && p->engine != NULL && n->is_started)
-                                   << n->id;
+            /* A pod that starts or ends gives the leader no more time. */
+            bool exists = p->engine != NULL || f->pod_ns[p->number] != 0;
+            paths.of[p->number] |= (uint32_t)(is_open && exists && n->is_started) << n->id;
         }
     }
     if (memcmp(&paths, &f->now, sizeof paths) != 0) {
@@ -98,19 +106,29 @@ static void apply_rules(struct sim *s)
 
 /* ---- the properties ---- */
 
+enum decision { STAYS, HANDS_OVER };
+
 struct balance {
     int gain, loss;
     bool serves_before, serves_after;
 };
 
-/* `counts_old`: also the proxies that are too old to report. */
-static struct balance balance_of(
-    const struct sim *s, const struct paths *paths, uint64_t from, uint64_t to, bool counts_old)
+/* `counts_old`: also the proxies that are too old to report. A pod may or may not have a report at
+ * any moment, so it counts only where it supports the decision that is being checked. */
+static struct balance balance_of(const struct sim *s,
+                                 const struct paths *paths,
+                                 uint64_t from,
+                                 uint64_t to,
+                                 bool counts_old,
+                                 enum decision decision)
 {
     struct balance b = {0};
     for (const struct sim_proxy *p = s->proxies; p < s->proxies + s->options.proxies; p++) {
         bool uses_from = has(paths->of[p->number], from);
         bool uses_to = has(paths->of[p->number], to);
+        if (s->firewall->pod_ns[p->number] != 0 && uses_from != (decision == STAYS)) {
+            continue;
+        }
         b.serves_before |= uses_from;
         if (counts_old || !p->is_old) {
             b.serves_after |= uses_to;
@@ -132,9 +150,9 @@ static bool is_justified(const struct sim_node *from, uint64_t to, bool counts_o
     const struct sim *s = from->sim;
     const struct sim_firewall *f = s->firewall;
     bool is_recent = sim_now(s) < f->changed_ns + EVIDENCE_NS;
-    struct balance now = balance_of(s, &f->now, from->id, to, counts_old);
+    struct balance now = balance_of(s, &f->now, from->id, to, counts_old, HANDS_OVER);
     struct balance before =
-        balance_of(s, is_recent ? &f->before : &f->now, from->id, to, counts_old);
+        balance_of(s, is_recent ? &f->before : &f->now, from->id, to, counts_old, HANDS_OVER);
     if (from->core->handover.reason == HANDOVER_UNREACHABLE) {
         return now.gain >= now.loss || before.gain >= before.loss;
     }
@@ -196,10 +214,10 @@ static void check_progress(struct sim *s)
 {
     const struct sim_firewall *f = s->firewall;
     for (const struct sim_node *n = s->nodes + 1; n <= s->nodes + s->options.nodes; n++) {
-        if (!helps(balance_of(s, &f->now, f->leader, n->id, true))) {
+        if (!helps(balance_of(s, &f->now, f->leader, n->id, true, STAYS))) {
             continue;
         }
-        if (!helps(balance_of(s, &f->now, f->leader, n->id, false))) {
+        if (!helps(balance_of(s, &f->now, f->leader, n->id, false, STAYS))) {
             sim_excuse(s, SIM_EXCUSE_old_proxy);
         } else if (n->is_old) {
             sim_excuse(s, SIM_EXCUSE_old_member);
@@ -311,7 +329,38 @@ static void place_proxies(struct sim *s)
     }
 }
 
+/* All proxies but the first become pods on hosts of their own, which start and end in turn. */
+static void make_pods(struct sim *s)
+{
+    uint64_t step_ns = (POD_UP_NS + POD_DOWN_NS) / (s->options.proxies - 1);
+    sim_trace(s, "all proxies but the first are pods");
+    for (struct sim_proxy *p = s->proxies + 1; p < s->proxies + s->options.proxies; p++) {
+        p->host = 0;
+        s->firewall->pod_ns[p->number] = sim_now(s) + p->number * step_ns;
+    }
+}
+
 /* ---- what else happens ---- */
+
+static void cycle_pods(struct sim *s)
+{
+    struct sim_firewall *f = s->firewall;
+    for (struct sim_proxy *p = s->proxies; p < s->proxies + s->options.proxies; p++) {
+        uint64_t *due_ns = &f->pod_ns[p->number];
+        if (*due_ns == 0 || sim_now(s) < *due_ns) {
+            continue;
+        }
+        if (p->engine == NULL) {
+            sim_proxy_boot(p);
+            *due_ns += POD_UP_NS;
+        } else {
+            s->counters.proxy_crashes++;
+            sim_proxy_crash(p);
+            f->kept[sim_place_of_proxy(p)] = 0;
+            *due_ns += POD_DOWN_NS;
+        }
+    }
+}
 
 static void stop(struct sim_node *n)
 {
@@ -454,6 +503,7 @@ static void on_poll(void *arg)
     struct sim *s = arg;
     struct sim_firewall *f = s->firewall;
     struct sim_node *leader = sim_leader(s);
+    cycle_pods(s);
     apply_rules(s);
     if (leader != NULL && core_view(leader->core)->term > f->term) {
         f->leader = leader->id;
@@ -486,6 +536,10 @@ void sim_firewall_begin(struct sim *s)
     s->counters.firewalls++;
     f->served_ns = sim_now(s);
     place_proxies(s);
+    bool has_pods = s->options.proxies > PODS_MIN && s->options.seed % 4 == 0;
+    if (has_pods) {
+        make_pods(s);
+    }
     if (sim_one_in(s, 4)) {
         sim_trace(s, "the firewall spares open connections");
         memset(f->kept, 0xff, sizeof f->kept);
@@ -494,6 +548,8 @@ void sim_firewall_begin(struct sim *s)
         enclose_followers(s, sim_leader(s));
     } else if (s->options.seed % 16 == 11 && sim_leader(s) != NULL) {
         divide_proxies(s, sim_leader(s));
+    } else if (has_pods && sim_leader(s) != NULL && sim_one_in(s, 2)) {
+        block_hosts(s, 1U << sim_leader(s)->id);
     } else {
         for (uint64_t rules = sim_one_in(s, 3) ? 2 : 1; rules > 0; rules--) {
             add_rule(s);

@@ -113,15 +113,19 @@ uint32_t reach_gain(const struct health_table *t, const struct health_row *row)
 
 struct reach_rule reach_step(struct reach_rule last, const struct health_table *t)
 {
-    struct reach_rule next = {.since_ns = last.since_ns, .guesses = last.guesses};
+    struct reach_rule next = last;
     bool is_successor = false;
+    next.gain = 0;
     for (const struct health_row *row = t->rows; t->led_term != 0 && row < t->rows + t->n; row++) {
         next.gain = (uint32_t)cb_max(next.gain, reach_gain(t, row));
         is_successor |= (row->progress.signals & HEALTH_HANDED_OVER) != 0;
     }
-    /* A gain that falls shows a busy leader which is getting through its proxies' handshakes. */
-    if (last.gain == 0 || next.gain < last.gain) {
-        next.since_ns = t->now_ns;
+    if (last.gain == 0) {
+        next.since_ns = next.risen_ns = t->now_ns;
+    } else if (next.gain < last.gain) {
+        /* A busy leader may be getting through its proxies' handshakes. But proxies that end lower
+         * the gain too, so falls can only double the wait. */
+        next.since_ns = cb_min(t->now_ns, next.risen_ns + HEALTH_SURE_NS);
     }
     bool is_guess = has_only_mute_followers(t);
     if (t->led_term == 0) {

@@ -42,7 +42,8 @@ struct reach_rule {
     } state;
     uint32_t gain;     /* the highest of any member */
     uint32_t guesses;  /* transfers to older followers that could not report, in a row */
-    uint64_t since_ns; /* it has been positive, and has not fallen, since then */
+    uint64_t risen_ns; /* the gain has been positive since then */
+    uint64_t since_ns; /* the start of its confirmation */
 };
 
 /* Returns the rule's next state. The first one is zeroed. */

@@ -243,10 +243,25 @@ static void any_member_that_can_lead_is_better_than_an_outage(void **state)
 static void a_leader_that_gets_through_its_proxies_stays(void **state)
 {
     (void)state;
-    for (unsigned gain = 20; gain > 0; gain--) {
-        signals[2] = HEALTH_HAS_SPACE | gain;
-        assert_int_equal(lead(4), 0);
+    for (unsigned burst = 0; burst < 3; burst++) {
+        for (unsigned gain = 5; gain > 0; gain--) {
+            signals[2] = HEALTH_HAS_SPACE | gain;
+            assert_int_equal(lead(2), 0);
+        }
+        signals[2] = HEALTH_HAS_SPACE;
+        assert_int_equal(lead(1), 0);
     }
+}
+
+static void proxies_that_end_at_most_double_the_wait(void **state)
+{
+    (void)state;
+    for (unsigned gain = 20; gain > 10; gain--) {
+        signals[2] = HEALTH_HAS_SPACE | gain;
+        assert_int_equal(lead(1), 0);
+    }
+    signals[2] = HEALTH_HAS_SPACE | 10;
+    assert_int_equal(lead(1), 2);
 }
 
 static void a_successor_waits_while_the_former_leader_signals_its_transfer(void **state)
@@ -317,6 +332,7 @@ int main(void)
         TEST(a_followers_own_proxy_counts_only_if_the_leader_has_none),
         TEST(any_member_that_can_lead_is_better_than_an_outage),
         TEST(a_leader_that_gets_through_its_proxies_stays),
+        TEST(proxies_that_end_at_most_double_the_wait),
         TEST(a_successor_waits_while_the_former_leader_signals_its_transfer),
         TEST(only_the_direct_successor_gets_that_signal),
         TEST(a_former_leader_only_loses_ties),
