@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "common/base/cb_math.h"
+#include "ctl/client/ctl_dial.h"
 #include "ctl/client/ctl_repair.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/older.h"
@@ -21,20 +22,28 @@
 
 /* ---- who is there ---- */
 
-enum rpc_code ctl_identify(const char *address, struct wire_identify_reply *out)
+/* Asks addresses[*at], or a later node if that one is silent, and advances `*at` to it. */
+static enum rpc_code
+identify(const char *const *addresses, unsigned n, unsigned *at, struct wire_identify_reply *out)
 {
     const struct wire_identify_request q = {.cluster = 0}; /* it wants to know */
     struct cb_buf request = CB_BUF_NULL;
-    struct ctl_rpc node;
     wire_identify_request_encode(&q, &request);
-    ctl_rpc_open(&node, address, CTL_RPC_SILENCE, IDENTIFY_TIMEOUT_NS);
-    if (ctl_rpc_call(&node, IDENTIFY_PATH, cb_buf_span(&request)) &&
-        wire_identify_reply_decode(out, cb_buf_span(&node.reply)) != WIRE_OK) {
-        node.code = RPC_UNKNOWN;
+    struct ctl_rpc *node = ctl_dial_open(addresses[*at], CTL_RPC_SILENCE, IDENTIFY_TIMEOUT_NS);
+    *at += ctl_dial_read(&node, addresses + *at, n - *at, IDENTIFY_PATH, cb_buf_span(&request));
+    enum rpc_code code = node->code;
+    if (code == RPC_OK && wire_identify_reply_decode(out, cb_buf_span(&node->reply)) != WIRE_OK) {
+        code = RPC_UNKNOWN;
     }
     cb_buf_fini(&request);
-    ctl_rpc_close(&node);
-    return node.code;
+    ctl_dial_close(node);
+    return code;
+}
+
+enum rpc_code ctl_identify(const char *address, struct wire_identify_reply *out)
+{
+    unsigned at = 0;
+    return identify(&address, 1, &at, out);
 }
 
 /* Which one is meant? That another cluster's node is where a member should be is no question. */
@@ -297,7 +306,7 @@ static const char *find_witness(const struct ctl_targets *t, const char *name)
     const char *found = NULL;
     for (unsigned i = 0; i < t->n; i++) {
         struct wire_identify_reply who;
-        if (ctl_identify(t->v[i], &who) == RPC_OK && who.state == WIRE_IDENTIFY_BOOTSTRAPPED) {
+        if (identify(t->v, t->n, &i, &who) == RPC_OK && who.state == WIRE_IDENTIFY_BOOTSTRAPPED) {
             found = t->v[i];
             if (strcmp(who.name, name) != 0) {
                 break;

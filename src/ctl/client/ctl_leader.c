@@ -6,16 +6,19 @@
 #include "common/sys/cb_addr.h"
 #include "common/wire/wire_jobs.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_dial.h"
 #include "ctl/client/ctl_repair.h"
-#include "ctl/client/ctl_rpc.h"
 
-#define ADDRESSES_MAX (2 * CB_CLUSTER_NODES_MAX) /* those given, and those that members name */
+#define LISTING_PREFIX "/coolbeans.v1.Jobs/List"
 #define SILENCE_NS (3 * CB_NS_PER_S)
 #define ROUND_PAUSE_MS 100
 
 struct ctl_leader {
-    struct ctl_rpc node; /* addresses[at] */
-    char addresses[ADDRESSES_MAX][CB_ADDRESS_MAX];
+    struct ctl_rpc *node; /* addresses[at] */
+    bool is_chosen;       /* calls wait for that node, and dial no other */
+    bool is_named;        /* it was just named as the leader, so a change needs no read first */
+    bool has_status;      /* `status` is its reply to that read */
+    char addresses[CTL_DIAL_ADDRESSES_MAX][CB_ADDRESS_MAX];
     unsigned n_given, n, at;
     uint64_t cluster, timeout_ns;
     struct cb_buf *error;
@@ -35,10 +38,27 @@ struct ctl_leader {
 
 /* ---- one node ---- */
 
-static void connect_to(struct ctl_leader *l, unsigned at, enum ctl_rpc_limit limit)
+static void connect_to(struct ctl_leader *l, unsigned at, enum ctl_rpc_limit limit, bool is_named)
 {
     l->at = at;
-    ctl_rpc_open(&l->node, l->addresses[at], limit, SILENCE_NS);
+    l->node = ctl_dial_open(l->addresses[at], limit, SILENCE_NS);
+    l->is_chosen = l->n == 1 || limit != CTL_RPC_PROBE;
+    l->is_named = is_named;
+}
+
+/* Makes a call that changes nothing. On a new connection, it passes the nodes that are silent. */
+static bool read_node(struct ctl_leader *l, const char *path, struct cb_span request)
+{
+    if (l->is_chosen) {
+        return ctl_rpc_call(l->node, path, request);
+    }
+    const char *addresses[CTL_DIAL_ADDRESSES_MAX];
+    for (unsigned i = 0; i < l->n; i++) {
+        addresses[i] = l->addresses[(l->at + i) % l->n];
+    }
+    l->at = (l->at + ctl_dial_read(&l->node, addresses, l->n, path, request)) % l->n;
+    l->is_chosen = true;
+    return l->node->code == RPC_OK;
 }
 
 /* Returns its index, or l->n if it is invalid or the list is full. */
@@ -51,7 +71,7 @@ static unsigned learn_address(struct ctl_leader *l, struct cb_span address)
     }
     struct cb_addr a;
     unsigned at = l->n;
-    if (l->n < ADDRESSES_MAX) {
+    if (l->n < CTL_DIAL_ADDRESSES_MAX) {
         (void)snprintf(l->addresses[l->n], CB_ADDRESS_MAX, "%.*s", CTL_TEXT(address));
         l->n += cb_addr_parse(&a, l->addresses[l->n]) == CB_ADDR_OK && a.port != 0;
     }
@@ -60,8 +80,8 @@ static unsigned learn_address(struct ctl_leader *l, struct cb_span address)
 
 const struct wire_status *ctl_leader_status(struct ctl_leader *l)
 {
-    if (!ctl_rpc_call(&l->node, CTL_RPC_STATUS, CB_SPAN_NULL) ||
-        wire_status_decode(&l->status, cb_buf_span(&l->node.reply)) != WIRE_OK) {
+    if (!read_node(l, CTL_RPC_STATUS, CB_SPAN_NULL) ||
+        wire_status_decode(&l->status, cb_buf_span(&l->node->reply)) != WIRE_OK) {
         return NULL;
     }
     l->n = l->status.n_members > 0 ? l->n_given : l->n;
@@ -77,15 +97,36 @@ uint32_t ctl_leader_level(struct ctl_leader *l)
     return status != NULL ? status->level : 0;
 }
 
+/* A change must not be sent to two nodes at once, so a read selects the node first. Returns false
+ * if that node is unreachable. A node that refuses only the read still gets the request. */
+static bool choose_node(struct ctl_leader *l)
+{
+    bool needs_read = !l->is_chosen && !l->is_named;
+    l->has_status = needs_read && ctl_leader_status(l) != NULL;
+    l->is_chosen = true;
+    return !needs_read ||
+           (l->node->code != RPC_UNAVAILABLE && l->node->code != RPC_DEADLINE_EXCEEDED);
+}
+
+static bool call_node(struct ctl_leader *l, const char *path, struct cb_span request)
+{
+    if (strncmp(path, LISTING_PREFIX, strlen(LISTING_PREFIX)) == 0 ||
+        strcmp(path, CTL_RPC_STATUS) == 0) {
+        l->has_status = false;
+        return read_node(l, path, request);
+    }
+    return choose_node(l) && ctl_rpc_call(l->node, path, request);
+}
+
 /* ---- looking for the leader ---- */
 
 static void describe_failure(const struct ctl_leader *l, struct cb_buf *out)
 {
     cb_buf_printf(out, "the node at %s: ", l->addresses[l->at]);
-    if (l->node.code == RPC_UNIMPLEMENTED) {
+    if (l->node->code == RPC_UNIMPLEMENTED) {
         cb_buf_append_str(out, "its release does not support this command; upgrade it");
     } else {
-        cb_buf_append_str(out, l->node.message);
+        cb_buf_append_str(out, l->node->message);
     }
 }
 
@@ -132,7 +173,7 @@ static bool connect_to_slow_leader(struct ctl_leader *l)
     unsigned at = leader != NULL ? learn_address(l, cb_span_str(leader->dialed)) : l->n;
     l->has_waited = at < l->n;
     if (l->has_waited) {
-        connect_to(l, at, CTL_RPC_SILENCE);
+        connect_to(l, at, CTL_RPC_SILENCE, true);
     }
     return l->has_waited;
 }
@@ -140,7 +181,7 @@ static bool connect_to_slow_leader(struct ctl_leader *l)
 /* After a failure: turns to the next node. False when that is of no use any more. */
 static bool try_another(struct ctl_leader *l)
 {
-    if (is_final(l->node.code)) {
+    if (is_final(l->node->code)) {
         describe_failure(l, l->error);
         return false;
     }
@@ -149,21 +190,25 @@ static bool try_another(struct ctl_leader *l)
         cb_buf_clear(&l->trouble);
         l->has_tls_failure = l->has_slow_node = l->has_waited = false;
     }
-    l->has_slow_node |= l->node.ended_ns - l->node.started_ns >= CB_NS_PER_S;
-    if (strcmp(l->node.message, WIRE_JOBS_NOT_LEADER) == 0) {
-        (void)ctl_leader_status(l); /* for the addresses of the others */
+    l->has_slow_node |= l->node->ended_ns - l->node->started_ns >= CB_NS_PER_S;
+    bool is_next_named = false;
+    if (strcmp(l->node->message, WIRE_JOBS_NOT_LEADER) == 0) {
+        /* The status also supplies the addresses of the others. */
+        if (l->has_status || ctl_leader_status(l) != NULL) {
+            is_next_named = ctl_dial_is_leader(&l->status, l->addresses[(l->at + 1) % l->n]);
+        }
     } else if (!l->has_tls_failure) {
-        l->has_tls_failure = rpc_is_tls_failure(l->node.message);
+        l->has_tls_failure = rpc_is_tls_failure(l->node->message);
         cb_buf_clear(&l->trouble);
         cb_buf_append_str(&l->trouble, " (");
         describe_failure(l, &l->trouble);
         cb_buf_append_str(&l->trouble, ")");
     }
-    ctl_rpc_close(&l->node);
+    ctl_dial_close(l->node);
     if (connect_to_slow_leader(l)) {
         return true;
     }
-    connect_to(l, (l->at + 1) % l->n, CTL_RPC_PROBE);
+    connect_to(l, (l->at + 1) % l->n, CTL_RPC_PROBE, is_next_named);
     if (l->n_tried >= l->n && uv_hrtime() >= l->until_ns) {
         describe_giving_up(l);
         return false;
@@ -180,12 +225,12 @@ bool ctl_leader_call(struct ctl_leader *l,
                      struct cb_span *reply)
 {
     l->n_tried = 0;
-    while (!ctl_rpc_call(&l->node, path, request)) {
+    while (!call_node(l, path, request)) {
         if (!try_another(l)) {
             return false;
         }
     }
-    *reply = cb_buf_span(&l->node.reply);
+    *reply = cb_buf_span(&l->node->reply);
     return true;
 }
 
@@ -195,20 +240,20 @@ bool ctl_leader_call_optional(struct ctl_leader *l,
                               struct cb_span *reply)
 {
     l->n_tried = 0;
-    while (!ctl_rpc_call(&l->node, path, request)) {
-        if (l->node.code == RPC_UNIMPLEMENTED) {
+    while (!call_node(l, path, request)) {
+        if (l->node->code == RPC_UNIMPLEMENTED) {
             const struct wire_status *status = ctl_leader_status(l);
             if (status != NULL && status->serving) {
                 *reply = CB_SPAN_NULL;
                 return true;
             }
-            l->node.code = RPC_UNIMPLEMENTED; /* the call for the status has replaced it */
+            l->node->code = RPC_UNIMPLEMENTED; /* the call for the status has replaced it */
         }
         if (!try_another(l)) {
             return false;
         }
     }
-    *reply = cb_buf_span(&l->node.reply);
+    *reply = cb_buf_span(&l->node->reply);
     return true;
 }
 
@@ -228,7 +273,7 @@ bool ctl_leader_follow(struct ctl_leader *l,
     l->n_tried = 0;
     l->take = take;
     l->data = data;
-    while (!ctl_rpc_follow(&l->node, path, cb_buf_span(request), on_message, l)) {
+    while (!choose_node(l) || !ctl_rpc_follow(l->node, path, cb_buf_span(request), on_message, l)) {
         if (!try_another(l)) {
             return false;
         }
@@ -249,13 +294,18 @@ struct ctl_leader *ctl_leader_open(const struct ctl_targets *targets, struct cb_
     l->cluster = targets->cluster;
     l->timeout_ns = targets->timeout_ns;
     l->error = error;
-    connect_to(l, 0, CTL_RPC_PROBE);
+    if (targets->leader != NULL) {
+        connect_to(l, learn_address(l, cb_span_str(targets->leader)), CTL_RPC_PROBE, true);
+    } else {
+        connect_to(l, 0, CTL_RPC_PROBE, false);
+    }
+    CB_ASSERT(l->at < l->n);
     return l;
 }
 
 bool ctl_leader_has_refused(const struct ctl_leader *l)
 {
-    return is_final(l->node.code);
+    return is_final(l->node->code);
 }
 
 bool ctl_leader_has_resent(const struct ctl_leader *l)
@@ -288,7 +338,7 @@ void ctl_leader_close(struct ctl_leader *l)
     if (l == NULL) {
         return;
     }
-    ctl_rpc_close(&l->node);
+    ctl_dial_close(l->node);
     wire_status_fini(&l->status);
     cb_buf_fini(&l->trouble);
     cb_free(l);

@@ -35,8 +35,11 @@ bool ctl_maintenance_is_held(const struct ctl_maintenance *m)
 static bool
 request(struct ctl_maintenance *m, uint32_t seconds, struct cb_reply *out, struct cb_buf *error)
 {
-    struct ctl_targets t = {
-        .v = {m->leader}, .n = 1, .cluster = m->cluster, .timeout_ns = REQUEST_NS};
+    struct ctl_targets t = {.v = {m->leader},
+                            .n = 1,
+                            .leader = m->leader,
+                            .cluster = m->cluster,
+                            .timeout_ns = REQUEST_NS};
     for (unsigned i = 0; t.n < CB_CLUSTER_NODES_MAX && m->others[i][0] != '\0'; i++) {
         t.v[t.n++] = m->others[i];
     }

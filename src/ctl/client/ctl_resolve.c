@@ -7,6 +7,7 @@
 #include "common/sys/cb_config.h"
 #include "common/wire/wire_jobs.h"
 #include "ctl/client/ctl_change.h"
+#include "ctl/client/ctl_dial.h"
 #include "ctl/client/ctl_expiry.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_rpc.h"
@@ -178,13 +179,38 @@ static bool select_cluster(struct resolver *r)
 
 static bool lists_all(const struct wire_status *status, const struct ctl_targets *t)
 {
-    unsigned n_listed = 0;
     for (unsigned i = 0; i < t->n; i++) {
-        for (uint32_t k = 0; k < status->n_members; k++) {
-            n_listed += cb_span_eq(status->members[k].grpc, cb_span_str(t->v[i]));
+        if (ctl_dial_member_at(status, t->v[i]) == NULL) {
+            return false;
         }
     }
-    return n_listed >= t->n;
+    return true;
+}
+
+/* Takes the cluster's id and its leader from the first node that belongs to a cluster. Returns true
+ * if that node does not list all the others. */
+static bool ask_first_member(struct ctl_targets *t)
+{
+    struct wire_status status = {0};
+    bool is_doubtful = false;
+    for (unsigned i = 0; i < t->n && t->cluster == 0; i++) {
+        struct ctl_rpc *node = ctl_dial_open(t->v[i], CTL_RPC_PROBE, NODE_TIMEOUT_NS);
+        i += ctl_dial_read(&node, t->v + i, t->n - i, CTL_RPC_STATUS, CB_SPAN_NULL);
+        if (node->code == RPC_OK &&
+            wire_status_decode(&status, cb_buf_span(&node->reply)) == WIRE_OK &&
+            status.cluster != 0) {
+            t->cluster = status.cluster;
+            is_doubtful = t->n > 1 && !lists_all(&status, t);
+            for (unsigned k = 0; k < t->n; k++) {
+                if (ctl_dial_is_leader(&status, t->v[k])) {
+                    t->leader = t->v[k];
+                }
+            }
+        }
+        ctl_dial_close(node);
+    }
+    wire_status_fini(&status);
+    return is_doubtful;
 }
 
 /* The id stays unknown if this user cannot reach the nodes, as on a host with only a proxy. Fails
@@ -192,17 +218,12 @@ static bool lists_all(const struct wire_status *status, const struct ctl_targets
 static bool learn_cluster_id(struct resolver *r)
 {
     struct ctl_targets *t = &r->targets;
-    struct wire_status status = {0};
     if (!ctl_installed_use(&r->identity, &r->ignored) ||
         (r->is_service && r->services.has_tls && rpc_tls() == NULL)) {
         return true;
     }
-    for (unsigned i = 0; i < t->n && t->cluster == 0; i++) {
-        t->cluster = ctl_status_probe(t->v[i], NODE_TIMEOUT_NS, &status) ? status.cluster : 0;
-    }
     /* Querying every node would make each command wait for one that is unreachable. */
-    bool is_doubtful = t->cluster != 0 && t->n > 1 && !lists_all(&status, t);
-    wire_status_fini(&status);
+    bool is_doubtful = ask_first_member(t);
     bool is_change = r->cli->command->effect != CLI_READS;
     bool may_be_slow = t->cluster == 0 && r->cli->given_timeout_ns != 0;
     if (!(is_doubtful && is_change) && !may_be_slow) {
@@ -259,7 +280,7 @@ static bool try_attached_proxies(struct resolver *r)
     struct ctl_status members;
     struct wire_status status = {0};
     bool is_found = false;
-    ctl_status_ask(&members, r->targets.v, r->targets.n, CTL_STATUS_TIMEOUT_MS);
+    ctl_status_ask_running(&members, r->targets.v, r->targets.n, CTL_STATUS_TIMEOUT_MS);
     const struct ctl_member *leader = ctl_status_leader(&members);
     if (leader != NULL && ctl_status_fetch(leader->dialed, r->targets.timeout_ns, &status)) {
         for (uint32_t i = 0; i < status.n_proxies && !is_found; i++) {

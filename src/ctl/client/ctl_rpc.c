@@ -220,15 +220,16 @@ void ctl_rpc_sleep(uint64_t ms)
     timer.data = NULL;
 }
 
-bool ctl_rpc_wait_briefly(struct ctl_rpc *c, uint64_t connect_ns, uint64_t reply_ns)
+void ctl_rpc_poll(uint64_t until_ns)
 {
-    /* The call's own ticks wake the loop. */
-    while (!c->is_done &&
-           uv_hrtime() < cb_max(c->started_ns, rpc_client_progress_ns(c->client)) +
-                             (rpc_client_is_established(c->client) ? reply_ns : connect_ns)) {
-        (void)uv_run(&loop, UV_RUN_ONCE);
-    }
-    return c->is_done;
+    bool is_over = false;
+    uv_update_time(&loop);
+    timer.data = &is_over;
+    uint64_t ms = cb_excess(until_ns, uv_hrtime()) / CB_NS_PER_MS + 1;
+    CB_ASSERT(uv_timer_start(&timer, on_timer, ms, 0) == 0);
+    (void)uv_run(&loop, UV_RUN_ONCE);
+    (void)uv_timer_stop(&timer); /* cannot fail */
+    timer.data = NULL;
 }
 
 void ctl_rpc_shutdown(void)

@@ -54,9 +54,8 @@ bool ctl_rpc_call(struct ctl_rpc *c, const char *path, struct cb_span request);
 /* The two halves of ctl_rpc_call, for calling several nodes at once. */
 void ctl_rpc_start(struct ctl_rpc *c, const char *path, struct cb_span request);
 bool ctl_rpc_wait(struct ctl_rpc *c);
-/* Waits until the call ends, or has made no progress for a time: `connect_ns` until the node's
- * process has accepted the connection, then `reply_ns`. Returns false if the call still runs. */
-bool ctl_rpc_wait_briefly(struct ctl_rpc *c, uint64_t connect_ns, uint64_t reply_ns);
+/* Waits for the next event of any connection, or until `until_ns` by uv_hrtime. */
+void ctl_rpc_poll(uint64_t until_ns);
 /* Passes a stream's messages to `take`. Returns true if `take` ended the stream. */
 bool ctl_rpc_follow(struct ctl_rpc *c,
                     const char *path,

@@ -7,7 +7,7 @@
 #include "common/sys/cb_clock.h"
 #include "common/sys/cb_recovery.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/client/ctl_rpc.h"
+#include "ctl/client/ctl_dial.h"
 
 /* The leader knows by then that a member is silent. */
 #define DISPUTE_NS (3 * CB_NS_PER_S)
@@ -21,6 +21,12 @@ struct request {
     char address[CB_ADDRESS_MAX];
     bool is_pending; /* it had not ended when the last pass read it */
     bool is_late;    /* it has outlasted a pass, so later passes do not send it again */
+};
+
+struct survey {
+    struct request requests[CB_CLUSTER_NODES_MAX];
+    uint64_t timeout_ns;
+    bool passes_silent; /* see ctl_status_ask_running */
 };
 
 static void copy_text(char *out, size_t cap, struct cb_span s)
@@ -198,22 +204,66 @@ static void send_request(struct request *q, const char *address, uint64_t timeou
     }
 }
 
-/* Asks the members [first, n) and learns from their answers; that may add members. */
-static void
-ask_round(struct ctl_status *s, struct request *requests, unsigned first, uint64_t timeout_ns)
+/* Returns when to give up a node that has not accepted the connection, if a leader finds it
+ * unhealthy: it gets a little more time than that leader took. Otherwise returns UINT64_MAX. */
+static uint64_t unhealthy_limit_ns(const struct survey *v, const struct request *q)
 {
+    uint64_t until_ns = UINT64_MAX;
+    uint64_t delay_ns = ctl_dial_was_silent(q->address) ? 0 : CTL_DIAL_DELAY_NS;
+    struct wire_status reply = {0};
+    for (unsigned i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
+        const struct ctl_rpc *o = &v->requests[i].rpc;
+        if (!o->is_done || o->code != RPC_OK ||
+            wire_status_decode(&reply, cb_buf_span(&o->reply)) != WIRE_OK || !reply.serving) {
+            continue;
+        }
+        const struct wire_member *m = ctl_dial_member_at(&reply, q->address);
+        if (m != NULL && m->trouble.len > 0) {
+            until_ns = q->rpc.started_ns + (o->ended_ns - o->started_ns) + delay_ns;
+        }
+    }
+    wire_status_fini(&reply);
+    return until_ns;
+}
+
+/* Returns when this pass stops waiting for the request, by uv_hrtime. */
+static uint64_t limit_ns(const struct survey *v, const struct request *q)
+{
+    bool is_accepted = rpc_client_is_established(q->rpc.client);
+    uint64_t until_ns = v->passes_silent && !is_accepted ? unhealthy_limit_ns(v, q) : UINT64_MAX;
+    if (ctl_rpc_given_timeout() == 0) {
+        return until_ns; /* the call itself ends after v->timeout_ns without progress */
+    }
+    uint64_t progress_ns = cb_max(q->rpc.started_ns, rpc_client_progress_ns(q->rpc.client));
+    uint64_t silence_ns = is_accepted ? v->timeout_ns : cb_min(v->timeout_ns, ACCEPT_NS);
+    return cb_min(until_ns, progress_ns + silence_ns);
+}
+
+static void await_reply(const struct survey *v, struct request *q)
+{
+    while (!q->rpc.is_done) {
+        uint64_t until_ns = limit_ns(v, q);
+        if (uv_hrtime() >= until_ns) {
+            q->is_late = true;
+            ctl_dial_record_silence(q->address);
+            return;
+        }
+        ctl_rpc_poll(until_ns);
+    }
+    q->is_late |= ctl_rpc_given_timeout() != 0 && q->rpc.code == RPC_DEADLINE_EXCEEDED;
+}
+
+/* Asks the members [first, n) and learns from their answers; that may add members. */
+static void ask_round(struct ctl_status *s, struct survey *v, unsigned first)
+{
+    struct request *requests = v->requests;
     struct wire_status replies[CB_CLUSTER_NODES_MAX] = {0};
     unsigned n = s->n;
     for (unsigned i = first; i < n; i++) {
-        send_request(&requests[i], s->members[i].grpc, timeout_ns);
+        send_request(&requests[i], s->members[i].grpc, v->timeout_ns);
     }
     for (struct request *q = requests + first; q < requests + n; q++) {
-        if (ctl_rpc_given_timeout() == 0) {
-            (void)ctl_rpc_wait(&q->rpc);
-        } else if (!ctl_rpc_wait_briefly(&q->rpc, cb_min(timeout_ns, ACCEPT_NS), timeout_ns) ||
-                   q->rpc.code == RPC_DEADLINE_EXCEEDED) {
-            q->is_late = true;
-        }
+        await_reply(v, q);
     }
     for (unsigned i = first; i < n; i++) {
         read_reply(&requests[i].rpc, &s->members[i], &replies[i]);
@@ -266,11 +316,8 @@ static void part_strangers(struct ctl_status *s)
     }
 }
 
-static void ask_all(struct ctl_status *s,
-                    struct request *requests,
-                    const char *const *addresses,
-                    unsigned n,
-                    uint64_t timeout_ns)
+static void
+ask_all(struct ctl_status *s, struct survey *v, const char *const *addresses, unsigned n)
 {
     memset(s, 0, sizeof(*s));
     CB_ASSERT(n <= CB_CLUSTER_NODES_MAX);
@@ -281,7 +328,7 @@ static void ask_all(struct ctl_status *s,
     s->n = n;
     for (unsigned first = 0; first < s->n; first = n) {
         n = s->n;
-        ask_round(s, requests, first, timeout_ns);
+        ask_round(s, v, first);
     }
 }
 
@@ -302,22 +349,36 @@ static bool expects_reply(const struct ctl_status *s, const struct request *requ
     return false;
 }
 
+static void ask(struct ctl_status *s, struct survey *v, const char *const *addresses, unsigned n)
+{
+    ask_all(s, v, addresses, n);
+    while (expects_reply(s, v->requests)) {
+        ctl_rpc_sleep(DISPUTE_PAUSE_MS);
+        ask_all(s, v, addresses, n);
+    }
+    for (unsigned i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
+        close_request(&v->requests[i]);
+    }
+    part_strangers(s);
+    ctl_status_conclude(s);
+}
+
 void ctl_status_ask(struct ctl_status *s,
                     const char *const *addresses,
                     unsigned n,
                     unsigned timeout_ms)
 {
-    struct request requests[CB_CLUSTER_NODES_MAX] = {0};
-    ask_all(s, requests, addresses, n, timeout_ms * CB_NS_PER_MS);
-    while (expects_reply(s, requests)) {
-        ctl_rpc_sleep(DISPUTE_PAUSE_MS);
-        ask_all(s, requests, addresses, n, timeout_ms * CB_NS_PER_MS);
-    }
-    for (unsigned i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
-        close_request(&requests[i]);
-    }
-    part_strangers(s);
-    ctl_status_conclude(s);
+    struct survey v = {.timeout_ns = timeout_ms * CB_NS_PER_MS};
+    ask(s, &v, addresses, n);
+}
+
+void ctl_status_ask_running(struct ctl_status *s,
+                            const char *const *addresses,
+                            unsigned n,
+                            unsigned timeout_ms)
+{
+    struct survey v = {.timeout_ns = timeout_ms * CB_NS_PER_MS, .passes_silent = true};
+    ask(s, &v, addresses, n);
 }
 
 /* Who has just died is still heard of for a moment, and who has just come back not yet. */

@@ -94,8 +94,15 @@ void ctl_status_ask(struct ctl_status *s,
                     unsigned n,
                     unsigned timeout_ms);
 
-/* The same, and again for a moment while what the leader says of a member is not what it looks
- * like from here. */
+/* The same for a command that only reads jobs or needs the leader. It hardly waits
+ * for a member that the leader finds unhealthy and that does not accept the connection. */
+void ctl_status_ask_running(struct ctl_status *s,
+                            const char *const *addresses,
+                            unsigned n,
+                            unsigned timeout_ms);
+
+/* As ctl_status_ask, and again for a moment while the leader's verdict on a member differs from
+ * what this host sees. */
 void ctl_status_ask_closely(struct ctl_status *s,
                             const char *const *addresses,
                             unsigned n,

@@ -15,6 +15,7 @@ struct ctl_targets {
     char text[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
     const char *v[CB_CLUSTER_NODES_MAX]; /* the nodes' gRPC addresses */
     unsigned n;
+    const char *leader;           /* one of them that was just named as the leader; NULL: none */
     char proxy[CB_ADDRESS_MAX];   /* may be empty unless the command needs a proxy */
     uint64_t cluster;             /* its id; 0 if it is unknown or was not needed */
     const char *ns;               /* that the command is confined to; NULL: none */

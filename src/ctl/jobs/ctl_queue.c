@@ -65,7 +65,7 @@ bool ctl_queue_try_leader(struct ctl_queue *q,
     if (q->targets->n == 0) {
         return false;
     }
-    ctl_status_ask(&status, q->targets->v, q->targets->n, CTL_STATUS_TIMEOUT_MS);
+    ctl_status_ask_running(&status, q->targets->v, q->targets->n, CTL_STATUS_TIMEOUT_MS);
     const struct ctl_member *leader = ctl_status_leader(&status);
     if (leader != NULL && ctl_targets_add(&targets, leader->dialed, &ignored)) {
         nodes.leader = ctl_leader_open(&targets, &ignored);

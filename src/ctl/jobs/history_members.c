@@ -22,7 +22,11 @@ void history_members_search(struct history_members *m, const struct ctl_targets 
 {
     struct ctl_status *status = cb_malloc(sizeof(*status));
     history_members_close(m);
-    ctl_status_ask(status, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
+    if (is_patient) {
+        ctl_status_ask(status, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
+    } else {
+        ctl_status_ask_running(status, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
+    }
     for (const struct ctl_member *s = status->members; s < status->members + status->n; s++) {
         if (status->led_term != 0 && !s->is_member) {
             continue; /* a removed member misses the changes of `keep` */

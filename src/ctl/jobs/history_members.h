@@ -22,8 +22,8 @@ struct history_members {
     unsigned n;
 };
 
-/* Replaces the members by those of the cluster. A silent member is given up after a second, or
- * once it has replied and `is_patient` is set, after the targets' timeout. */
+/* Replaces the members by those of the cluster. A silent member is given up within a second. With
+ * `is_patient` it gets that whole second, and once it has replied, the targets' timeout. */
 void history_members_search(struct history_members *m,
                             const struct ctl_targets *t,
                             bool is_patient);
