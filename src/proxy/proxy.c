@@ -45,6 +45,7 @@ struct proxy {
 static void closed_all(void *ctx)
 {
     struct proxy *p = ctx;
+    proxy_identity_stop(&p->identity);
     proxy_loop_stop(&p->loop);
 }
 

@@ -93,7 +93,7 @@ MAY_SEE = {
     "ctl/client": COMMON + ["common/beanstalk", "ctl/cli", "ctl/pki", "ctl/local", "ctl/archive"],
     "ctl/jobs": TOOL + ["common/calendar", "ctl/offline"],
     # Jobs at rest. The tool reads and writes a stopped node's directory with the node's own code.
-    "ctl/archive": BASE,
+    "ctl/archive": BASE + ["common/sys"],
     "ctl/offline": BASE + ["common/sys", "ctl/archive", "node/jsm", "node/entry", "node/store", "node/replica",
                            "node/datadir", "node/members", "node/roster", "node/jobs", "node/upkeep"],
     # Commands do not include each other.

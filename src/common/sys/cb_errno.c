@@ -7,6 +7,18 @@ bool cb_errno_is_shortage(int code)
     return code == EMFILE || code == ENFILE || code == ENOMEM;
 }
 
+bool cb_errno_is_absence(int code)
+{
+    return code == ENOENT || code == ENOTDIR;
+}
+
+bool cb_errno_is_unreachable(int code)
+{
+    /* A home directory on NFS returns EKEYEXPIRED to a cron job without a Kerberos ticket. */
+    return cb_errno_is_absence(code) || code == EACCES || code == EPERM || code == EKEYEXPIRED ||
+           code == ELOOP || code == ENAMETOOLONG;
+}
+
 const char *cb_errno_advice(int code)
 {
     switch (code) {

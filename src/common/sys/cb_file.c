@@ -4,11 +4,55 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_errno.h"
 #include "common/sys/cb_sync.h"
+
+enum cb_file_presence cb_file_look_up(const char *path, int flags)
+{
+    struct stat st;
+    if (fstatat(AT_FDCWD, path, &st, flags) == 0) {
+        return CB_FILE_PRESENT;
+    }
+    return cb_errno_is_absence(errno) ? CB_FILE_ABSENT : CB_FILE_UNKNOWN;
+}
+
+static _Noreturn void die(const char *verb, const char *path, int err)
+{
+    cb_die("cannot %s %s: %s; %s, then try again", verb, path, strerror(err), cb_errno_advice(err));
+}
+
+bool cb_file_exists(const char *path)
+{
+    enum cb_file_presence presence = cb_file_look_up(path, 0);
+    if (presence == CB_FILE_UNKNOWN) {
+        die("look up", path, errno);
+    }
+    return presence == CB_FILE_PRESENT;
+}
+
+bool cb_file_is_reachable(const char *path)
+{
+    enum cb_file_presence presence = cb_file_look_up(path, 0);
+    if (presence == CB_FILE_UNKNOWN && !cb_errno_is_unreachable(errno)) {
+        die("look up", path, errno);
+    }
+    return presence == CB_FILE_PRESENT;
+}
+
+bool cb_file_read_default(const char *path, size_t max, struct cb_buf *out)
+{
+    int err = cb_file_read(path, max, out);
+    /* Docker creates a directory in place of a mounted file that does not exist. */
+    if (err != 0 && err != EISDIR && !cb_errno_is_unreachable(err)) {
+        die("read", path, err);
+    }
+    return err == 0;
+}
 
 int cb_file_read(const char *path, size_t max, struct cb_buf *out)
 {
@@ -80,7 +124,7 @@ bool cb_file_is_deleted(const char *path, int fd)
 {
     struct stat named, opened;
     if (stat(path, &named) != 0) {
-        return errno == ENOENT || errno == ENOTDIR;
+        return cb_errno_is_absence(errno);
     }
     return fd >= 0 && fstat(fd, &opened) == 0 &&
            (named.st_dev != opened.st_dev || named.st_ino != opened.st_ino);

@@ -51,6 +51,7 @@ struct file {
     off_t start;                /* of a writer: the file's offset; negative for a pipe */
     uint64_t stated_version;    /* of a reader */
     uint64_t level;             /* the highest feature level that a note needs */
+    bool needs_later_release;   /* of a reader that has failed */
     bool has_notes, has_schedules, omits_notes;
 };
 
@@ -311,6 +312,8 @@ static bool read_magic(struct file *f)
     f->stated_version = cb_load_le(start + MAGIC_LEN, 4);
     cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
+    /* Writers use only the first of the four bytes. */
+    f->needs_later_release = f->stated_version > VERSION_MOVES && f->stated_version <= UINT8_MAX;
     return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_MOVES) ||
            CB_FAIL(f->error,
                    "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12: it has "
@@ -401,8 +404,9 @@ static struct cb_span take_note(struct cb_reader *r, enum note kind)
     return cb_span(note.p, len);
 }
 
-static bool unreadable(const struct file *f, const char *what)
+static bool unreadable(struct file *f, const char *what)
 {
+    f->needs_later_release = true;
     return CB_FAIL(f->error,
                    "%s has %s that this release cannot read, in bytes %" PRIu64 " to %" PRIu64
                    "; use the release that made the backup",
@@ -439,7 +443,10 @@ static bool read_end(struct file *f)
         (f->stated_version == VERSION_MOVES && f->level < LEVEL_OF_MOVES)) {
         return CB_FAIL(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
     }
-    return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");
+    if (fgetc(f->stream) != EOF) {
+        return damaged(f, "it has data after its end");
+    }
+    return !ferror(f->stream) || archive_fail_errno(f->error, "read", f->name);
 }
 
 /* `job` is the previous one, and becomes this one. */
@@ -511,6 +518,11 @@ bool archive_reader_read(struct archive_reader *a, struct archive_sink *sink)
     return read_magic(f) && read_part(f, &r) &&
            (decode_head(f, &r, &head) || damaged(f, "its header is invalid")) &&
            sink->begin(sink, &head) && read_jobs(a, head.next_id, sink);
+}
+
+bool archive_reader_needs_later_release(const struct archive_reader *a)
+{
+    return a->file.needs_later_release;
 }
 
 bool archive_file_read(FILE *in, const char *name, struct archive_sink *sink, struct cb_buf *error)

@@ -25,6 +25,8 @@ struct archive_reader;
 struct archive_reader *archive_reader_create(FILE *in, const char *name, struct cb_buf *error);
 void archive_reader_destroy(struct archive_reader *a);
 CB_MUST_USE bool archive_reader_read(struct archive_reader *a, struct archive_sink *sink);
+/* Returns whether the read has failed on something that a later release may have written. */
+bool archive_reader_needs_later_release(const struct archive_reader *a);
 /* Sets `out` to the body of a job that the sink has got, which is borrowed until the next call. */
 CB_MUST_USE bool
 archive_reader_body(struct archive_reader *a, uint64_t id, size_t len, struct cb_span *out);

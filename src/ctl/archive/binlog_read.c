@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -282,12 +283,41 @@ static void drop_broken_jobs(struct binlog *b)
     }
 }
 
+static const struct binlog *watched;
+static struct sigaction previous_action;
+
+static void on_bus_error(int number, siginfo_t *info, void *context)
+{
+    static const char text[] =
+        "fatal: cannot read the binlog: its disk has failed or is full, or a file was truncated "
+        "meanwhile. Check the disk, or free disk space, then try again\n";
+    (void)context;
+    for (size_t i = 0; watched != NULL && i < watched->n_files; i++) {
+        const struct mapping *m = &watched->files[i];
+        if ((uintptr_t)info->si_addr - (uintptr_t)m->base < m->len) {
+            (void)!write(STDERR_FILENO, text, sizeof(text) - 1);
+            _exit(EXIT_FAILURE);
+        }
+    }
+    (void)sigaction(number, &previous_action, NULL); /* the access is repeated, and fails again */
+}
+
+/* Such a read raises SIGBUS. On a full tmpfs, so does a read of a hole. */
+static void watch(const struct binlog *b)
+{
+    static bool is_installed;
+    const struct sigaction action = {.sa_sigaction = on_bus_error, .sa_flags = SA_SIGINFO};
+    is_installed = is_installed || sigaction(SIGBUS, &action, &previous_action) == 0;
+    watched = b;
+}
+
 struct binlog *binlog_open(const char *dir, struct cb_buf *damage, struct cb_buf *error)
 {
     struct binlog *b = cb_malloc(sizeof(*b));
     *b = (struct binlog){.damage = damage, .error = error};
     cb_list_init(&b->jobs);
     cb_map_init(&b->by_id);
+    watch(b);
     if (!lock(b, dir) || !read_files(b, dir)) {
         binlog_close(b);
         return NULL;
@@ -361,6 +391,7 @@ bool binlog_read(const struct binlog *b, uint64_t now_ns, struct archive_sink *s
 
 void binlog_close(struct binlog *b)
 {
+    watched = NULL;
     CB_LIST_FOREACH_SAFE(it, tmp, &b->jobs)
     {
         drop(b, CB_CONTAINER(it, struct living, link));

@@ -40,10 +40,15 @@ static bool make_room(const struct writer *w)
         return archive_fail_errno(w->error, "create the directory", w->dir);
     }
     bool is_used = false;
-    for (const struct dirent *e = readdir(d); e != NULL; e = readdir(d)) {
+    const struct dirent *e;
+    for (errno = 0; (e = readdir(d)) != NULL; errno = 0) {
         is_used = is_used || binlog_record_is_file(e);
     }
+    bool is_listed = errno == 0 || archive_fail_errno(w->error, "read the directory", w->dir);
     (void)closedir(d);
+    if (!is_listed) {
+        return false;
+    }
     return !is_used ||
            CB_FAIL(w->error, "%s has a binlog already; name an empty directory", w->dir);
 }

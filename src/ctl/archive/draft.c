@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/sys/cb_errno.h"
+
 /* A copy for the signal handler, which may run after the draft is gone. */
 static char named_file[PATH_MAX];
 
@@ -48,9 +50,16 @@ bool draft_open(struct draft *d, const char *path, struct cb_buf *error)
     struct stat st;
     *d = (struct draft){0};
     if (realpath(path, d->path) == NULL) { /* a link stays, and what it leads to is replaced */
+        if (!cb_errno_is_unreachable(errno)) {
+            return archive_fail_errno(error, "look up", path);
+        }
         archive_path(d->path, "%s", path);
     }
-    if (stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
+    bool exists = stat(path, &st) == 0;
+    if (!exists && !cb_errno_is_unreachable(errno)) { /* a device must not be replaced */
+        return archive_fail_errno(error, "look up", path);
+    }
+    if (exists && !S_ISREG(st.st_mode)) {
         d->stream = fopen(path, "we");
     } else {
         archive_path(d->partial, "%s.partial-XXXXXX", d->path);

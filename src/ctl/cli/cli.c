@@ -224,12 +224,22 @@ static bool take_target(struct cli *cli)
     return cli->ns == NULL || ctl_text_check_namespace(cli->ns, &cli->error);
 }
 
+static bool has_documented_name(const struct cli_command *c, const struct cb_option *o)
+{
+    for (size_t i = 0; i < c->n_options; i++) {
+        if (c->options[i].offset == o->offset && c->options[i].help != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A flag without help is accepted only because an earlier release did so. */
 static void warn_of_unused_flags(const struct cli *cli)
 {
     for (size_t i = 0; i < cli->command->n_options; i++) {
         const struct cb_option *o = &cli->command->options[i];
-        if (o->help == NULL && o->kind == CB_OPTION_FLAG &&
+        if (o->kind == CB_OPTION_FLAG && !has_documented_name(cli->command, o) &&
             *(const bool *)((const char *)cli->options + o->offset)) {
             fprintf(stderr, "warning: --%s has no effect on this command\n", o->long_name);
         }

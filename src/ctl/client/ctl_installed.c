@@ -19,12 +19,12 @@ struct ctl_identity ctl_installed_identity(void)
                                      files_path("%s", chosen)};
     }
     struct path path = bundle_user_path();
-    if (files_exist(path.text)) {
+    if (cb_file_is_reachable(path.text)) {
         return (struct ctl_identity){CTL_IDENTITY_USER, path};
     }
     path = bundle_host_path(CB_CONFIG_DIR, TLS_ROLE_OPERATOR);
-    return (struct ctl_identity){files_exist(path.text) ? CTL_IDENTITY_HOST : CTL_IDENTITY_NONE,
-                                 path};
+    return (struct ctl_identity){
+        cb_file_is_reachable(path.text) ? CTL_IDENTITY_HOST : CTL_IDENTITY_NONE, path};
 }
 
 /* Reads a file, or joins the files of a directory that is laid out as a Kubernetes TLS Secret. */
@@ -36,7 +36,7 @@ static bool read_file_or_directory(const char *path, struct cb_buf *text, struct
         return files_read(path, text, error);
     }
     struct path settings = files_path("%s/tool.conf", path);
-    bool ok = !files_exist(settings.text) || files_read(settings.text, text, error);
+    bool ok = files_read_if_present(settings.text, text, error);
     for (size_t i = 0; ok && i < sizeof(parts) / sizeof(parts[0]); i++) {
         struct path part = files_path("%s/%s", path, parts[i]);
         cb_buf_append_str(text, "\n");
@@ -191,7 +191,7 @@ static void read_proxy(struct cb_span conf, struct ctl_services *out)
                           out->proxy);
     out->has_tls = settings_get(conf, "tls-cert").value[0] != '\0';
     /* Flags in proxy.env override the file, so only the running proxy knows its nodes then. */
-    if (!files_exist(CB_CONFIG_DIR "/proxy.env")) {
+    if (!cb_file_is_reachable(CB_CONFIG_DIR "/proxy.env")) {
         out->nodes = ctl_installed_addresses(conf, "nodes");
     }
 }
@@ -209,10 +209,10 @@ void ctl_installed_services(struct ctl_services *out)
 {
     struct cb_buf conf = CB_BUF_NULL;
     *out = (struct ctl_services){.has_tls = false};
-    if (cb_file_read(CB_CONFIG_DIR "/proxy.conf", CB_CONFIG_SIZE_MAX, &conf) == 0) {
+    if (cb_file_read_default(CB_CONFIG_DIR "/proxy.conf", CB_CONFIG_SIZE_MAX, &conf)) {
         read_proxy(cb_buf_span(&conf), out);
-    } else if (!files_exist(CB_CONFIG_DIR "/node.env") &&
-               cb_file_read(CB_CONFIG_DIR "/node.conf", CB_CONFIG_SIZE_MAX, &conf) == 0) {
+    } else if (!cb_file_is_reachable(CB_CONFIG_DIR "/node.env") &&
+               cb_file_read_default(CB_CONFIG_DIR "/node.conf", CB_CONFIG_SIZE_MAX, &conf)) {
         read_node(cb_buf_span(&conf), out);
     }
     cb_buf_fini(&conf);

@@ -76,7 +76,7 @@ void ctl_default_dir(char out[PATH_MAX])
 bool ctl_cluster_exists(const char *dir)
 {
     char path[PATH_MAX];
-    return path_in(path, dir, "cluster.json") && access(path, F_OK) == 0;
+    return path_in(path, dir, "cluster.json") && cb_file_is_reachable(path);
 }
 
 int ctl_cluster_lock(const char *dir, struct cb_buf *error)
@@ -181,12 +181,18 @@ bool ctl_cluster_load(struct ctl_cluster *c, const char *dir, struct cb_buf *err
 {
     char path[PATH_MAX];
     memset(c, 0, sizeof(*c));
-    if (!path_in(path, dir, "cluster.json") || access(path, F_OK) != 0) {
+    if (!path_in(path, dir, "cluster.json") || !cb_file_is_reachable(path)) {
         return CB_FAIL(error, "there is no cluster in %s: start one with 'coolbeans dev --dir %s'",
                        dir, dir);
     }
     json_error_t why;
-    json_t *root = json_load_file(path, 0, &why);
+    struct cb_buf text = CB_BUF_NULL;
+    if (!cb_file_read_default(path, CB_MIB, &text)) {
+        cb_buf_fini(&text);
+        return CB_FAIL(error, "cannot read %s; check the owner and the permissions", path);
+    }
+    json_t *root = json_loadb((const char *)text.base, cb_buf_len(&text), 0, &why);
+    cb_buf_fini(&text);
     bool ok = root != NULL && realpath(dir, c->dir) != NULL &&
               read_list(json_object_get(root, "nodes"), c->nodes, CB_CLUSTER_NODES_MAX, &c->n_nodes,
                         false) &&

@@ -171,7 +171,7 @@ bool ctl_served_exists(const char *dir)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof(path), "%s/" CTL_SERVED_LOCK, dir);
-    return access(path, F_OK) == 0 || (errno == EACCES && access(dir, X_OK) == 0);
+    return cb_file_is_reachable(path) || (errno == EACCES && access(dir, X_OK) == 0);
 }
 
 bool ctl_served_load(struct ctl_served *out, const char *dir, struct cb_buf *error)

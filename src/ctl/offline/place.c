@@ -8,15 +8,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/sys/cb_file.h"
 #include "node/datadir/datadir.h"
 
-/* An error other than ENOENT counts as present, so that the next step reports it. */
-static bool has(const char *dir, const char *name)
+/* Sets `*exists`. Returns false, with an error, if that is unknown. */
+static bool look_up(const struct place *p, const char *dir, const char *name, bool *exists)
 {
     char path[PATH_MAX];
-    struct stat st;
     datadir_path(dir, name, path);
-    return lstat(path, &st) == 0 || errno != ENOENT;
+    enum cb_file_presence presence = cb_file_look_up(path, AT_SYMLINK_NOFOLLOW);
+    *exists = presence == CB_FILE_PRESENT;
+    return presence != CB_FILE_UNKNOWN || archive_fail_errno(p->error, "look up", path);
 }
 
 /* Moves `name` durably, if it exists. */
@@ -24,20 +26,32 @@ static bool move(const struct place *p, const char *name, const char *from, cons
 {
     char old[PATH_MAX];
     char new[PATH_MAX];
+    bool exists;
     datadir_path(from, name, old);
     datadir_path(to, name, new);
-    if (!has(from, name)) {
-        return true;
+    if (!look_up(p, from, name, &exists)) {
+        return false;
     }
-    return rename(old, new) == 0
-               ? archive_sync_dir(to, p->error) && archive_sync_dir(from, p->error)
-               : archive_fail_errno(p->error, "move", old);
+    if (exists && rename(old, new) != 0) {
+        return archive_fail_errno(p->error, "move", old);
+    }
+    return !exists || (archive_sync_dir(to, p->error) && archive_sync_dir(from, p->error));
+}
+
+/* The other commands run as the directory's owner, and must be able to use what root creates. */
+static bool give_to_owner(const struct place *p, const char *path)
+{
+    struct stat owner;
+    return geteuid() != 0 || (fstat(p->lock_fd, &owner) == 0 &&
+                              (owner.st_uid == 0 || lchown(path, owner.st_uid, owner.st_gid) == 0));
 }
 
 static bool make_dir(const struct place *p, const char *path)
 {
-    return mkdir(path, 0700) == 0 ? archive_sync_dir(p->dir, p->error)
-                                  : archive_fail_errno(p->error, "create", path);
+    if (mkdir(path, 0700) != 0 || !give_to_owner(p, path)) {
+        return archive_fail_errno(p->error, "create", path);
+    }
+    return archive_sync_dir(p->dir, p->error);
 }
 
 static bool remove_marker(const struct place *p)
@@ -57,25 +71,35 @@ static int remove_one(const char *path, const struct stat *st, int kind, struct 
 /* `work` had both parts when the marker was created. A part that it lacks was moved into place. */
 static bool take_back(const struct place *p, const char *name)
 {
-    return has(p->work, name) || move(p, name, p->dir, p->work);
+    bool exists;
+    return look_up(p, p->work, name, &exists) && (exists || move(p, name, p->dir, p->work));
 }
 
 /* A node deletes the history of another cluster, so it belongs with the old data. It can be a mount
  * point, and must not keep the jobs from being recovered. */
 static bool move_history(const char *from, const char *to)
 {
-    struct cb_buf ignored = CB_BUF_NULL;
-    (void)move(&(struct place){.error = &ignored}, "history", from, to);
-    cb_buf_fini(&ignored);
+    struct cb_buf why = CB_BUF_NULL;
+    if (!move(&(struct place){.error = &why}, "history", from, to)) {
+        fprintf(stderr,
+                "warning: %.*s. The node deletes a history that stays in %s/history; to keep it, "
+                "copy it before you start the node\n",
+                (int)cb_buf_len(&why), (const char *)cb_buf_span(&why).ptr, from);
+    }
+    cb_buf_fini(&why);
     return true;
 }
 
 /* Can itself be interrupted and repeated. */
 static bool roll_back(const struct place *p)
 {
-    if (has(p->dir, DATADIR_UNFINISHED) &&
+    bool is_unfinished;
+    if (!look_up(p, p->dir, DATADIR_UNFINISHED, &is_unfinished)) {
+        return false;
+    }
+    if (is_unfinished &&
         !(take_back(p, "raft") && take_back(p, "state") && move(p, "state", p->marker, p->dir) &&
-          move(p, "raft", p->marker, p->dir) && move_history(p->marker, p->dir) &&
+          move(p, "raft", p->marker, p->dir) && move(p, "history", p->marker, p->dir) &&
           remove_marker(p))) {
         return false;
     }
@@ -112,9 +136,24 @@ bool place_open(struct place *p, const char *dir, struct cb_buf *error)
     return ok;
 }
 
+bool place_is_interrupted(const char *dir)
+{
+    return datadir_is_unfinished(dir);
+}
+
+bool place_has_data(const struct place *p, bool *has_data)
+{
+    return look_up(p, p->dir, "state", has_data) &&
+           (*has_data || look_up(p, p->dir, "raft", has_data));
+}
+
 bool place_check_empty(const struct place *p)
 {
-    return (!has(p->dir, "state") && !has(p->dir, "raft")) ||
+    bool has_data;
+    if (!place_has_data(p, &has_data)) {
+        return false;
+    }
+    return !has_data ||
            CB_FAIL(p->error,
                    "%s holds a node's data already; nothing was changed. If this command "
                    "wrote it earlier, start the node. Otherwise stop that node and run "

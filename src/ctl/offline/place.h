@@ -22,6 +22,10 @@ struct place {
 
 /* Locks the existing directory `dir`. Needs place_close only after success. */
 CB_MUST_USE bool place_open(struct place *p, const char *dir, struct cb_buf *error);
+/* Returns whether `dir` has an uncommitted change. */
+bool place_is_interrupted(const char *dir);
+/* Sets whether the directory has a state or a log. Returns false if that is unknown. */
+CB_MUST_USE bool place_has_data(const struct place *p, bool *has_data);
 /* Returns false, with an error, if the directory has a state or a log. */
 CB_MUST_USE bool place_check_empty(const struct place *p);
 /* Creates the empty folder `work`. */

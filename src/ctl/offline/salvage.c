@@ -9,6 +9,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_file.h"
 #include "ctl/offline/machine.h"
 #include "ctl/offline/salvage_internal.h"
 #include "node/entry/entry_decoder.h"
@@ -412,7 +413,7 @@ static bool read_directory(struct salvage *v, const char *dir, const char *name)
     struct replica_remains members;
     datadir_path(dir, "state", state);
     datadir_path(dir, "raft", raft);
-    if (access(state, F_OK) != 0 && access(raft, F_OK) != 0) {
+    if (!cb_file_exists(state) && !cb_file_exists(raft)) {
         return CB_FAIL(v->error, SURVIVOR_NO_DATA, dir);
     }
     if (store_salvage_open(state, on_fault, v, &v->store, &err) != STORE_OK) {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/cb_sort.h"
+#include "common/sys/cb_file.h"
 #include "ctl/offline/dump.h"
 #include "ctl/offline/machine.h"
 #include "node/datadir/replaced.h"
@@ -101,8 +102,8 @@ static bool check_directory(const char *dir, struct cb_buf *error)
     datadir_path(dir, "state", path);
     if (!datadir_is_unfinished(dir) && store_lmdb_identity(path, &owner, &err) == STORE_NOT_FOUND) {
         datadir_path(dir, "raft", path);
-        return access(path, F_OK) == 0 ? CB_FAIL(error, "%s/state/identity is missing" ADVICE, dir)
-                                       : CB_FAIL(error, SURVIVOR_NO_DATA, dir);
+        return cb_file_exists(path) ? CB_FAIL(error, "%s/state/identity is missing" ADVICE, dir)
+                                    : CB_FAIL(error, SURVIVOR_NO_DATA, dir);
     }
     if (replaced_kind_of(dir) == REPLACED_NOT_YET) {
         return CB_FAIL(error,

@@ -164,7 +164,7 @@ bool authority_create(struct authority *a, struct cb_buf *error)
     if (!lock(a, error)) {
         return false;
     }
-    if (files_exist(files_path("%s/ca.key", a->dir).text)) {
+    if (cb_file_exists(files_path("%s/ca.key", a->dir).text)) {
         return CB_FAIL(error, "%s has a CA already: see 'coolbeans cluster bundle', or give --dir",
                        a->dir);
     }

@@ -1,6 +1,8 @@
 #include "ctl/pki/files.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,11 +27,6 @@ struct path files_path(const char *fmt, ...)
     return p;
 }
 
-bool files_exist(const char *path)
-{
-    return access(path, F_OK) == 0;
-}
-
 static bool failed(const char *verb, const char *path, int err, struct cb_buf *error)
 {
     return CB_FAIL(error, "cannot %s %s: %s", verb, path, strerror(err));
@@ -42,30 +39,85 @@ bool files_read(const char *path, struct cb_buf *out, struct cb_buf *error)
     return err == 0 || failed("read", path, err, error);
 }
 
-void files_make_parents(const char *path)
+bool files_read_if_present(const char *path, struct cb_buf *out, struct cb_buf *error)
+{
+    return !cb_file_exists(path) || files_read(path, out, error);
+}
+
+/* Ignores the umask, because a daemon must get through. Returns 0 or the error. */
+static int make_open_dir(const char *path)
+{
+    mode_t mask = umask(022);
+    int err = cb_file_make_dir(path, 0755);
+    (void)umask(mask);
+    if (err == 0) {
+        (void)chmod(path, 0755); /* for a default ACL, which replaces the umask */
+    }
+    return err;
+}
+
+bool files_make_parents(const char *path, struct cb_buf *error)
 {
     struct path p = files_path("%s", path);
     for (char *slash = p.text; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
         *slash = '\0';
-        if (!files_exist(p.text) && cb_file_make_dir(p.text, 0755) == 0) {
-            (void)chmod(p.text, 0755); /* whatever the umask: a daemon must get through */
+        int err = cb_file_exists(p.text) ? 0 : make_open_dir(p.text);
+        if (err != 0) {
+            return failed("create", p.text, err, error);
         }
     }
+    return true;
+}
+
+static bool fill(int fd, struct cb_span text, mode_t mode, gid_t group)
+{
+    errno = ENOSPC; /* what a short write means */
+    return write(fd, text.ptr, text.len) == (ssize_t)text.len &&
+           fchown(fd, (uid_t)-1, group) == 0 && fchmod(fd, mode) == 0 && cb_sync(fd) == 0;
+}
+
+/* Returns a file without a name beside `path`, which a kill cannot leave behind. Returns -1 if the
+ * file system has no such files, or if /proc is missing, which give_name needs. */
+static int open_unnamed(const char *path)
+{
+    struct path copy = files_path("%s", path);
+    return access("/proc/self/fd", X_OK) == 0
+               ? open(dirname(copy.text), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600)
+               : -1;
+}
+
+/* linkat cannot replace a file, so that takes a temporary name. */
+static bool give_name(int fd, const char *path, const char *temporary)
+{
+    struct path self = files_path("/proc/self/fd/%d", fd);
+    return linkat(AT_FDCWD, self.text, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0 ||
+           (errno == EEXIST &&
+            linkat(AT_FDCWD, self.text, AT_FDCWD, temporary, AT_SYMLINK_FOLLOW) == 0 &&
+            rename(temporary, path) == 0);
 }
 
 bool files_write(
     const char *path, struct cb_span text, mode_t mode, gid_t group, struct cb_buf *error)
 {
-    struct path temporary = files_path("%s.XXXXXX", path);
-    files_make_parents(path);
-    int fd = mkstemp(temporary.text);
+    struct path temporary = files_path("%s.partial", path);
+    if (!files_make_parents(path, error)) {
+        return false;
+    }
+    if (unlink(temporary.text) != 0 && errno != ENOENT) {
+        return failed("write", path, errno, error);
+    }
+    int fd = open_unnamed(path);
+    bool is_named = fd < 0;
+    if (is_named) {
+        fd = open(temporary.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    }
     if (fd < 0) {
         return failed("write", path, errno, error);
     }
-    errno = ENOSPC; /* what a short write means */
-    bool ok = write(fd, text.ptr, text.len) == (ssize_t)text.len &&
-              fchown(fd, (uid_t)-1, group) == 0 && fchmod(fd, mode) == 0 && cb_sync(fd) == 0 &&
-              rename(temporary.text, path) == 0 && (errno = cb_file_sync_name(path)) == 0;
+    bool ok =
+        fill(fd, text, mode, group) &&
+        (is_named ? rename(temporary.text, path) == 0 : give_name(fd, path, temporary.text)) &&
+        (errno = cb_file_sync_name(path)) == 0;
     if (!ok) {
         (void)failed("write", path, errno, error);
         (void)unlink(temporary.text);
@@ -90,7 +142,7 @@ struct path files_unused_name(const char *path)
     time_t now = time(NULL);
     (void)strftime(stamp, sizeof stamp, "%Y%m%d-%H%M%S", gmtime_r(&now, &tm));
     struct path name = files_path("%s.%s", path, stamp);
-    for (unsigned n = 2; files_exist(name.text); n++) {
+    for (unsigned n = 2; cb_file_exists(name.text); n++) {
         name = files_path("%s.%s-%u", path, stamp, n);
     }
     return name;

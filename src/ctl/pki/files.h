@@ -19,17 +19,19 @@ struct path {
 
 /* One that is too long ends the process. */
 struct path files_path(const char *fmt, ...) CB_PRINTF(1, 2);
-bool files_exist(const char *path);
 
 /* Appends to `out`. */
 CB_MUST_USE bool files_read(const char *path, struct cb_buf *out, struct cb_buf *error);
+/* Does the same, but succeeds if the file does not exist. */
+CB_MUST_USE bool files_read_if_present(const char *path, struct cb_buf *out, struct cb_buf *error);
 /* All or nothing, and at no moment readable by more than `mode` says. Missing directories are made,
- * open to all. */
+ * open to all. A kill can leave PATH.partial, which the next call removes, so the caller must hold
+ * a lock that excludes other writers of `path`. */
 CB_MUST_USE bool
 files_write(const char *path, struct cb_span text, mode_t mode, gid_t group, struct cb_buf *error);
-/* Creates the missing directories above `path`. A failure shows when the path is used. */
-void files_make_parents(const char *path);
-/* Returns whether the file exists and has exactly this content. */
+/* Creates the missing directories above `path`. */
+CB_MUST_USE bool files_make_parents(const char *path, struct cb_buf *error);
+/* Returns true if the file is known to have exactly this content, so that a write is needless. */
 bool files_has_text(const char *path, struct cb_span text);
 /* Returns PATH.DATE-TIME, with a further number if that exists. */
 struct path files_unused_name(const char *path);

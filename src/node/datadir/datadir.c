@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/cb_math.h"
+#include "common/sys/cb_file.h"
 #include "common/sys/cb_recovery.h"
 #include "node/store/store_owner.h"
 
@@ -54,7 +55,7 @@ bool datadir_is_unfinished(const char *path)
 {
     char marker[PATH_MAX];
     datadir_path(path, DATADIR_UNFINISHED, marker);
-    return access(marker, F_OK) == 0;
+    return cb_file_is_reachable(marker); /* opening the store reports a lack of permission */
 }
 
 void datadir_open(
@@ -64,9 +65,10 @@ void datadir_open(
     struct store_error err;
     *d = (struct datadir){.path = path};
     if (datadir_is_unfinished(path)) {
-        cb_die_for_good("%s is incomplete: 'coolbeans recover', 'restore', 'import' or 'set-aside' "
-                        "was interrupted there. Keep the directory, and run that command again",
-                        path);
+        cb_die_for_good(
+            "%s is incomplete: 'coolbeans recover', 'restore', 'import', 'install' or "
+            "'set-aside' was interrupted there. Keep the directory, and run that command again",
+            path);
     }
     datadir_path(path, "state", dir);
     find_owner(d, dir, name);

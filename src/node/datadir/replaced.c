@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_sync.h"
 #include "node/datadir/datadir.h"
@@ -52,16 +53,27 @@ static bool link_file(const char *dir, const char *folder, const char *name)
 }
 
 /* Returns the size of a kept database, or 0 if it is missing or the node still uses it. */
+static uint64_t kept_size(const char *dir, const struct stat *st)
+{
+    return st->st_size > 0 && st->st_ino != stat_of(dir, DATABASE).st_ino ? (uint64_t)st->st_size
+                                                                          : 0;
+}
+
 static uint64_t size_of(const char *dir, const char *name)
 {
     const struct stat st = stat_of(dir, name);
-    return st.st_size > 0 && st.st_ino != stat_of(dir, DATABASE).st_ino ? (uint64_t)st.st_size : 0;
+    return kept_size(dir, &st);
 }
 
 enum store_result replaced_keep(const char *dir, struct store_error *err)
 {
     char folder[PATH_MAX];
-    const char *name = size_of(dir, FIRST "/" DATABASE) == 0 ? FIRST : NEWEST;
+    struct stat first = {0};
+    datadir_path(dir, FIRST "/" DATABASE, folder);
+    if (stat(folder, &first) != 0 && !cb_errno_is_absence(errno)) {
+        return store_fail_errno(err, errno, folder, "look it up");
+    }
+    const char *name = kept_size(dir, &first) == 0 ? FIRST : NEWEST;
     datadir_path(dir, name, folder);
     bool is_kept = make_dir(dir, name) && sync_file(folder, MARKER, O_WRONLY | O_CREAT) &&
                    make_dir(folder, "state") && make_dir(folder, "state/db") &&

@@ -13,6 +13,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_tube_name.h"
+#include "common/sys/cb_file.h"
 
 #define FILE_NAME "jobs.db"
 #define LOG_NAME FILE_NAME "-wal"
@@ -132,7 +133,7 @@ void history_db_init(struct history_db *db, const char *data_dir)
 bool history_db_exists(const struct history_db *db)
 {
     const struct path path = path_of(db, FILE_NAME);
-    return access(path.text, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
+    return cb_file_look_up(path.text, 0) != CB_FILE_ABSENT; /* opening it reports an error */
 }
 
 static void fail(struct history_db *db, const char *why)
@@ -142,10 +143,59 @@ static void fail(struct history_db *db, const char *why)
     }
 }
 
+static void fail_to_read(struct history_db *db, int code)
+{
+    db->is_unreadable |= db->error[0] == '\0';
+    fail(db, strerror(code));
+}
+
+/* Returns the errno of the last failed call on the database or its log, or 0. sqlite3_system_errno
+ * returns 0 after a failed read. */
+static int last_errno(const struct history_db *db, int which_file)
+{
+    sqlite3_file *file = NULL;
+    int code = 0;
+    if (db->sqlite != NULL &&
+        sqlite3_file_control(db->sqlite, "main", which_file, &file) == SQLITE_OK && file != NULL &&
+        file->pMethods != NULL) {
+        (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_LAST_ERRNO, &code);
+    }
+    return code;
+}
+
+/* SQLite reports a read that fails with one of three errors as SQLITE_CORRUPT. Returns true, and
+ * sets the error, if that has happened. */
+static bool note_failed_read(struct history_db *db)
+{
+    static const int files[] = {SQLITE_FCNTL_FILE_POINTER, SQLITE_FCNTL_JOURNAL_POINTER};
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        int code = last_errno(db, files[i]);
+        if (code == EIO || code == ENXIO || code == ERANGE) {
+            fail_to_read(db, code);
+            return true;
+        }
+    }
+    return false;
+}
+
 void history_db_reject(struct history_db *db, const char *why)
 {
-    db->is_useless |= db->error[0] == '\0';
-    fail(db, why);
+    if (!note_failed_read(db)) {
+        db->is_useless |= db->error[0] == '\0';
+        fail(db, why);
+    }
+}
+
+/* Returns whether an SQLITE_IOERR is a read's EIO. It also works if the open has failed. */
+static bool is_failed_read(const struct history_db *db)
+{
+    int code = sqlite3_extended_errcode(db->sqlite);
+#ifdef SQLITE_IOERR_CORRUPTFS /* since 3.34 */
+    if (code == SQLITE_IOERR_CORRUPTFS) {
+        return true;
+    }
+#endif
+    return code == SQLITE_IOERR_READ && sqlite3_system_errno(db->sqlite) == EIO;
 }
 
 /* SQLite's own message can quote a corrupt file, which must not reach the log. */
@@ -155,6 +205,8 @@ static bool check(struct history_db *db, int result)
     if (result == SQLITE_CORRUPT || result == SQLITE_NOTADB || result == SQLITE_ERROR ||
         result == SQLITE_CONSTRAINT || result == SQLITE_TOOBIG) {
         history_db_reject(db, sqlite3_errstr(result));
+    } else if (result == SQLITE_IOERR && is_failed_read(db)) {
+        fail_to_read(db, EIO);
     } else if (result != SQLITE_OK && result != SQLITE_ROW && result != SQLITE_DONE) {
         int cause = result == SQLITE_IOERR || result == SQLITE_CANTOPEN
                         ? sqlite3_system_errno(db->sqlite)
@@ -203,7 +255,11 @@ void history_db_open(struct history_db *db)
         (void)sqlite3_limit(db->sqlite, SQLITE_LIMIT_LENGTH, 2 * CB_JOB_SIZE_MAX);
         prepare_tables(db);
     }
-    db->inode = stat(path.text, &st) == 0 ? st.st_ino : 0;
+    if (stat(path.text, &st) == 0) {
+        db->inode = st.st_ino;
+    } else {
+        fail(db, strerror(errno));
+    }
 }
 
 void history_db_close(struct history_db *db)
@@ -219,7 +275,7 @@ void history_db_close(struct history_db *db)
     db->current = NULL;
     db->arena = NULL;
     db->error[0] = '\0';
-    db->is_useless = false;
+    db->is_useless = db->is_unreadable = false;
     memset(db->charges, 0, sizeof(db->charges));
 }
 

@@ -39,6 +39,7 @@ struct history_db {
     ino_t inode;
     char error[96];
     bool is_useless;          /* the error is that the file is corrupt, or of another cluster */
+    bool is_unreadable;       /* the error is that the disk has failed a read */
     struct wire_arena *arena; /* of the last record that was read */
     struct cb_buf encoded;
     char kept_in[CB_TUBE_NAME_MAX]; /* the same */
@@ -53,7 +54,7 @@ void history_db_open(struct history_db *db);
 void history_db_close(struct history_db *db);
 /* Closes and deletes the file. Returns false if it is still there. */
 bool history_db_delete(struct history_db *db);
-/* Sets `error` and `is_useless`, unless there is an error already. */
+/* Sets `error` and `is_useless`, unless there is an error already, or a read has failed. */
 void history_db_reject(struct history_db *db, const char *why);
 /* Returns the free space on the file's disk, which need not be that of the queue. */
 uint64_t history_db_free_bytes(const struct history_db *db);

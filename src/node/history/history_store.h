@@ -15,6 +15,12 @@ struct history_place {
     uint64_t since_ms; /* no event is missing from then on, unless the size limit removed it */
 };
 
+/* A series of failed reads. */
+struct history_bad_reads {
+    uint64_t first_ms, last_ms;
+    uint64_t first_index; /* of the node's log */
+};
+
 struct history_store {
     struct history_db db;
     struct history_mark at;         /* of the node's log */
@@ -26,6 +32,7 @@ struct history_store {
     char fault[WIRE_HISTORY_TROUBLE_MAX];   /* the last one */
     char trouble[WIRE_HISTORY_TROUBLE_MAX]; /* why it records nothing; empty: it records */
     struct history_counters counters;
+    struct history_bad_reads bad_reads;
 
     /* These are stored in the same transaction as the records (history_state.c). */
     struct history_place place, stored_place;

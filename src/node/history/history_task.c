@@ -10,6 +10,9 @@
 
 /* A fault that repeats must not keep the disk busy. */
 #define RETRY_MS 5000
+/* Reads that fail for this long, with no pause above the second limit, mean a bad sector. */
+#define BAD_READS_MS UINT64_C(600000)
+#define BAD_READS_PAUSE_MS UINT64_C(60000)
 /* These limit a transaction, because the write-ahead log holds every page that it changes. If the
  * file had no space for those pages, the log could never be emptied. */
 #define EVENTS_MAX 8192
@@ -59,6 +62,7 @@ static void discard_file(struct history_store *s, const char *why)
     cb_log(CB_LOG_WARN, "history.restarted",
            "err=\"%s\" effect=\"this node's history of jobs is lost\"", why);
     s->counters.restarts++;
+    s->bad_reads = (struct history_bad_reads){0};
     delete_file(s);
     forget_file(s);
 }
@@ -89,6 +93,18 @@ static void open_file(struct history_store *s)
     }
 }
 
+/* Counts a failed read. Returns true if reads keep failing while the node's log takes entries, so
+ * that the fault is in this file and not in the whole disk. */
+static bool has_bad_sector(struct history_store *s, uint64_t now_ms)
+{
+    struct history_bad_reads *r = &s->bad_reads;
+    if (r->last_ms == 0 || now_ms < r->last_ms || now_ms - r->last_ms > BAD_READS_PAUSE_MS) {
+        *r = (struct history_bad_reads){.first_ms = now_ms, .first_index = s->at.index};
+    }
+    r->last_ms = now_ms;
+    return now_ms - r->first_ms >= BAD_READS_MS && s->at.index > r->first_index;
+}
+
 /* Closing the file rolls its transaction back. The first fault is retried at once. */
 static void recover_from_fault(struct history_store *s, const struct history_task *t)
 {
@@ -98,7 +114,7 @@ static void recover_from_fault(struct history_store *s, const struct history_tas
     (void)snprintf(s->fault, sizeof(s->fault), "its history file has failed: %s", s->db.error);
     s->retry_ms = t->now_ms + (s->has_failed ? RETRY_MS : 0);
     s->has_failed = true;
-    if (s->db.is_useless) {
+    if (s->db.is_useless || (s->db.is_unreadable && has_bad_sector(s, t->now_ms))) {
         discard_file(s, s->db.error);
     } else {
         history_db_close(&s->db);

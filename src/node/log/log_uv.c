@@ -38,6 +38,7 @@ struct disk {
     uv_loop_t *loop;
     char dir[PATH_MAX];
     int dir_fd;          /* changes go through this, so they follow a folder that is moved */
+    int dir_error;       /* why dir_fd is -1; `list` and the first open report it */
     struct log_aio *aio; /* NULL: there is none */
 };
 
@@ -69,6 +70,9 @@ static void join(char out[static PATH_MAX], const struct disk *d, const char *na
 
 static int op_list(struct log_disk *base, void (*fn)(void *ctx, const char *name), void *ctx)
 {
+    if (of(base)->dir_error != 0) {
+        return of(base)->dir_error;
+    }
     DIR *dir = opendir(of(base)->dir);
     if (dir == NULL) {
         return errno;
@@ -149,7 +153,7 @@ static int open_file(const struct disk *d, const char *name, int flags, struct l
 {
     int fd = openat(d->dir_fd, name, flags | O_RDWR | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return error_of(errno);
+        return error_of(d->dir_error != 0 ? d->dir_error : errno);
     }
     bool is_direct =
         cb_sync_is_enabled() && !has_large_sectors(fd) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
@@ -468,8 +472,8 @@ struct log_disk *log_uv_open(struct uv_loop_s *loop, const char *dir)
     if (snprintf(d->dir, sizeof d->dir, "%s", dir) >= (int)sizeof d->dir) {
         cb_die("the path %s is too long", dir);
     }
-    /* `list` and `read` report a failure. */
     d->dir_fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    d->dir_error = d->dir_fd < 0 ? errno : 0;
     do_not_copy(dir);
     if (loop != NULL && cb_sync_is_enabled()) {
         open_queue(d);

@@ -50,10 +50,13 @@ static bool for_each_file(const char *path,
         cb_die("cannot read the directory %s: %s", path, strerror(errno));
     }
     const struct dirent *e;
-    while ((e = readdir(d)) != NULL) {
+    for (errno = 0; (e = readdir(d)) != NULL; errno = 0) {
         if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0) {
             fn(path, e->d_name, ctx);
         }
+    }
+    if (errno != 0) { /* an incomplete list would look like an empty log */
+        cb_die("cannot read the directory %s: %s", path, strerror(errno));
     }
     closedir(d);
     return true;

@@ -284,11 +284,23 @@ char *store_dir_join(const struct store_dir *d, const char *name)
     return path;
 }
 
+bool store_dir_lacks(const struct store_dir *d, const char *name)
+{
+    struct stat st;
+    return fstatat(d->fd, name, &st, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT;
+}
+
+/* Recovery removes the other copies of a database that is present, so neither guess is safe. */
 bool store_dir_has(const struct store_dir *d, const char *name)
 {
     struct stat st;
-    /* An I/O error must not look like lost data; the next access reports it. */
-    return fstatat(d->fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT;
+    struct store_error err;
+    bool exists = fstatat(d->fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0;
+    if (!exists && errno != ENOENT) {
+        int code = errno;
+        store_die(store_fail_errno(&err, code, store_dir_join(d, name), "look it up"), &err);
+    }
+    return exists;
 }
 
 enum store_result
@@ -379,7 +391,7 @@ static void set_aside(const struct store_dir *d, const char *name, int cause)
     unsigned number = 0;
     do {
         (void)snprintf(aside, sizeof(aside), STORE_LEFTOVER "%u", ++number);
-    } while (number < LEFTOVERS_MAX && store_dir_has(d, aside));
+    } while (number < LEFTOVERS_MAX && !store_dir_lacks(d, aside));
     bool is_moved = number < LEFTOVERS_MAX && renameat(d->fd, name, d->fd, aside) == 0;
     cb_log(CB_LOG_WARN, "store.leftover", "path=\"%s/%s\" err=\"cannot remove %s: %s\"", d->path,
            is_moved ? aside : name, name, strerror(cause));
@@ -387,7 +399,7 @@ static void set_aside(const struct store_dir *d, const char *name, int cause)
 
 void store_dir_remove(const struct store_dir *d, const char *name)
 {
-    if (!store_dir_has(d, name)) {
+    if (store_dir_lacks(d, name)) {
         return;
     }
     int rc = unlink_data(d, name);

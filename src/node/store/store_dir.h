@@ -63,7 +63,10 @@ CB_MUST_USE enum store_result store_dir_write_identity(const struct store_dir *d
 
 /* The caller frees it with cb_free. */
 char *store_dir_join(const struct store_dir *d, const char *name);
+/* Exits with a fatal error if it cannot find out. */
 bool store_dir_has(const struct store_dir *d, const char *name);
+/* Returns true only if the name is known not to exist. */
+bool store_dir_lacks(const struct store_dir *d, const char *name);
 /* An empty directory for a database. */
 CB_MUST_USE enum store_result
 store_dir_make(const struct store_dir *d, const char *name, struct store_error *err);

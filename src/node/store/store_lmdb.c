@@ -82,7 +82,7 @@ bool store_lmdb_is_deleted(struct store *base)
     struct lmdb_store *s = lmdb_of(base);
     /* A swap renames the database, and can wait for the disk. */
     if (pthread_mutex_trylock(&s->swap_mu) == 0) {
-        s->is_deleted = store_env_is_deleted(s->env) || !store_dir_has(&s->dir, "identity");
+        s->is_deleted = store_env_is_deleted(s->env) || store_dir_lacks(&s->dir, "identity");
         (void)pthread_mutex_unlock(&s->swap_mu);
     }
     return s->is_deleted;

@@ -18,6 +18,9 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
 
+/* The pause before a failed write of the state is repeated. */
+#define RETRY_MS 2000
+
 /* ---- the state directory ---- */
 
 /* systemd's variable may have several, with colons between. */
@@ -37,14 +40,31 @@ static void log_error(const struct cb_buf *error)
            (const char *)cb_buf_span(error).ptr);
 }
 
-/* False: nothing is remembered. */
-static bool save(struct proxy_identity *p)
+static void save_later(struct proxy_identity *p);
+
+static void on_retry(uv_timer_t *timer)
+{
+    save_later(CB_CONTAINER(timer, struct proxy_identity, retry));
+}
+
+/* Logs only the first failure of a series, because a read-only directory fails forever. */
+static void note_result(struct proxy_identity *p, bool ok, const struct cb_buf *error)
+{
+    if (cb_buf_len(error) > 0 && (ok || !p->is_failing)) {
+        log_error(error);
+    }
+    p->is_failing = !ok;
+    if (!ok) {
+        (void)uv_timer_start(&p->retry, on_retry, RETRY_MS, 0); /* fails only while closing */
+    }
+}
+
+static bool save_new_name(struct proxy_identity *p)
 {
     struct cb_buf error = CB_BUF_NULL;
+    p->state.name = cb_random();
     bool ok = proxy_state_write(&p->state, p->state_dir, &error);
-    if (!ok) {
-        log_error(&error);
-    }
+    note_result(p, ok, &error);
     cb_buf_fini(&error);
     return ok;
 }
@@ -53,17 +73,24 @@ void proxy_identity_init(struct proxy_identity *p, uv_loop_t *loop, const char *
 {
     struct cb_buf error = CB_BUF_NULL;
     *p = (struct proxy_identity){.loop = loop, .state_dir = find_directory(state_dir)};
+    int e = uv_timer_init(loop, &p->retry);
+    CB_ASSERT(e == 0);
     if (p->state_dir == NULL) {
         return;
     }
-    if (!proxy_state_read(&p->state, p->state_dir, &error)) {
-        log_error(&error);
-    }
+    p->is_unread = !proxy_state_read(&p->state, p->state_dir, &error);
+    note_result(p, !p->is_unread, &error);
     cb_buf_fini(&error);
-    if (p->state.name == 0 && !proxy_identity_rename(p)) {
-        cb_free(p->state_dir);
-        p->state_dir = NULL;
+    if (p->is_unread) {
+        p->state.name = cb_random(); /* in case that there is no file after all */
+    } else {
+        p->has_saved_name = p->state.name != 0 || save_new_name(p);
     }
+}
+
+void proxy_identity_stop(struct proxy_identity *p)
+{
+    uv_close((uv_handle_t *)&p->retry, NULL);
 }
 
 void proxy_identity_fini(struct proxy_identity *p)
@@ -73,8 +100,7 @@ void proxy_identity_fini(struct proxy_identity *p)
 
 bool proxy_identity_rename(struct proxy_identity *p)
 {
-    p->state.name = cb_random();
-    return p->state_dir != NULL && save(p);
+    return p->has_saved_name && save_new_name(p);
 }
 
 /* A disk that stands still does not hold up the clients. */
@@ -82,25 +108,41 @@ struct saving {
     uv_work_t work;
     struct proxy_identity *p;
     struct proxy_state state;
+    bool is_unread;
+    bool ok;
     struct cb_buf error;
 };
 
+/* Returns whether a proxy that had read `file` would have accepted what this one has learned. */
+static bool may_replace(const struct proxy_state *file, const struct proxy_state *own)
+{
+    if (own->n_members == 0) {
+        return file->name == 0;
+    }
+    return file->nodes != own->nodes || file->cluster == 0 ||
+           (file->cluster == own->cluster && file->members_index <= own->members_index);
+}
+
+/* A file that the start could not read keeps its name, and any members that are newer. */
 static void on_worker(uv_work_t *work)
 {
     struct saving *s = CB_CONTAINER(work, struct saving, work);
-    (void)!proxy_state_write(&s->state, s->p->state_dir, &s->error); /* it says why not */
+    struct proxy_state file = {0};
+    if (s->is_unread && !proxy_state_read(&file, s->p->state_dir, &s->error)) {
+        return;
+    }
+    cb_buf_clear(&s->error);
+    s->state.name = file.name != 0 ? file.name : s->state.name;
+    s->ok =
+        !may_replace(&file, &s->state) || proxy_state_write(&s->state, s->p->state_dir, &s->error);
 }
-
-static void save_later(struct proxy_identity *p);
 
 static void on_saved(uv_work_t *work, int status)
 {
     struct saving *s = CB_CONTAINER(work, struct saving, work);
     struct proxy_identity *p = s->p;
     (void)status; /* nobody cancels it */
-    if (cb_buf_len(&s->error) > 0) {
-        log_error(&s->error);
-    }
+    note_result(p, s->ok, &s->error);
     cb_buf_fini(&s->error);
     cb_free(s);
     p->is_saving = false;
@@ -119,6 +161,7 @@ static void save_later(struct proxy_identity *p)
     struct saving *s = cb_calloc(1, sizeof *s);
     s->p = p;
     s->state = p->state;
+    s->is_unread = p->is_unread;
     p->is_saving = true;
     int e = uv_queue_work(p->loop, &s->work, on_worker, on_saved);
     CB_ASSERT(e == 0);
@@ -186,7 +229,7 @@ void proxy_identity_choose_name(struct proxy_identity *p,
     find_address(p, hostname, listener);
     if (given != NULL) {
         (void)snprintf(p->name, sizeof p->name, "%s", given);
-    } else if (p->state_dir != NULL) {
+    } else if (p->has_saved_name) {
         (void)snprintf(p->name, sizeof p->name, "%016" PRIx64 "@%.200s", p->state.name, listener);
     } else {
         (void)snprintf(p->name, sizeof p->name, "%.64s-%016" PRIx64 "@%.150s", hostname,

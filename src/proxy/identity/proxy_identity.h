@@ -2,7 +2,7 @@
  *
  * Owns:     the state directory, which a worker thread updates.
  * Threads:  the loop's.
- * Errors:   an unusable state directory is logged, and the proxy runs without it. */
+ * Errors:   a failed read or write is logged once, and retried while the proxy serves. */
 #ifndef CB_PROXY_IDENTITY_PROXY_IDENTITY_H
 #define CB_PROXY_IDENTITY_PROXY_IDENTITY_H
 
@@ -20,12 +20,18 @@ struct proxy_identity {
     char *state_dir;        /* NULL: nothing is remembered */
     struct proxy_state state;
     uv_loop_t *loop;
+    uv_timer_t retry;
+    bool has_saved_name; /* the start has read or written state.name, so `name` is made from it */
+    bool is_unread;      /* the start could not read the file */
+    bool is_failing;
     bool is_saving;
     bool has_more_to_save;
 };
 
 /* Reads the saved state. Call it after dropping privileges. A NULL `state_dir` means systemd's. */
 void proxy_identity_init(struct proxy_identity *p, uv_loop_t *loop, const char *state_dir);
+/* Ends the retries, so that the loop can stop. */
+void proxy_identity_stop(struct proxy_identity *p);
 /* Frees the memory of `p`, after the loop has stopped. */
 void proxy_identity_fini(struct proxy_identity *p);
 /* Sets name and address. `given` may be NULL; `listeners` has one address on each line. */

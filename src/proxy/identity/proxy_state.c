@@ -2,12 +2,14 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "common/base/cb_hash.h"
 #include "common/sys/cb_addr.h"
+#include "common/sys/cb_errno.h"
 #include "common/sys/cb_file.h"
 
 #define HEAD "coolbeans-proxy 1\n"
@@ -101,6 +103,18 @@ static void put_path(const char *directory, struct cb_buf *out)
     cb_buf_append(out, "", 1);
 }
 
+/* Another user's file never becomes readable, and would keep this proxy from saving its state. */
+static bool set_aside(const char *path, struct cb_buf *error)
+{
+    char aside[PATH_MAX];
+    bool is_moved = snprintf(aside, sizeof aside, "%s.unreadable", path) < (int)sizeof aside &&
+                    rename(path, aside) == 0;
+    if (is_moved) {
+        cb_buf_printf(error, "; it is now %s", aside);
+    }
+    return is_moved;
+}
+
 bool proxy_state_read(struct proxy_state *s, const char *directory, struct cb_buf *error)
 {
     struct cb_buf path = CB_BUF_NULL;
@@ -109,14 +123,16 @@ bool proxy_state_read(struct proxy_state *s, const char *directory, struct cb_bu
     const char *name = (const char *)cb_buf_span(&path).ptr;
     *s = (struct proxy_state){.name = 0};
     int err = cb_file_read(name, SIZE_MAX_READ, &text);
-    if (err != 0 && err != ENOENT) {
+    bool is_known = err == 0 || cb_errno_is_absence(err);
+    if (!is_known) {
         cb_buf_printf(error, "cannot read %s: %s", name, strerror(err));
+        is_known = err == EACCES && set_aside(name, error);
     } else if (err == 0 && !proxy_state_parse(s, cb_buf_span(&text))) {
         cb_buf_printf(error, "%s is corrupt, or belongs to another program: it is ignored", name);
     }
     cb_buf_fini(&path);
     cb_buf_fini(&text);
-    return cb_buf_len(error) == 0;
+    return is_known;
 }
 
 bool proxy_state_write(const struct proxy_state *s, const char *directory, struct cb_buf *error)
@@ -126,8 +142,9 @@ bool proxy_state_write(const struct proxy_state *s, const char *directory, struc
     put_path(directory, &path);
     const char *name = (const char *)cb_buf_span(&path).ptr;
     proxy_state_format(s, &text);
-    (void)!cb_file_make_dir(directory, 0755); /* what is wrong with it, the next call says */
+    int of_directory = cb_file_make_dir(directory, 0755);
     int err = cb_file_replace(name, cb_buf_span(&text));
+    err = err == ENOENT && of_directory != 0 ? of_directory : err;
     if (err != 0) {
         cb_buf_printf(error, "cannot write %s: %s", name, strerror(err));
     }

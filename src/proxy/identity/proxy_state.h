@@ -4,7 +4,7 @@
  * Owns:     the file `proxy.state` in a directory of the operator's.
  * Does not: need it: a proxy without one serves the same.
  * Threads:  one.
- * Errors:   what cannot be read counts as nothing; reading and writing say why in a sentence. */
+ * Errors:   reading and writing append a message to `error`. */
 #ifndef CB_PROXY_IDENTITY_PROXY_STATE_H
 #define CB_PROXY_IDENTITY_PROXY_STATE_H
 
@@ -30,7 +30,9 @@ void proxy_state_format(const struct proxy_state *s, struct cb_buf *out);
 /* False, and `*s` is empty: that is damaged, or of another program. */
 CB_MUST_USE bool proxy_state_parse(struct proxy_state *s, struct cb_span text);
 
-/* False, with a sentence: there is a file, but it is of no use. No file is an empty state. */
+/* Returns false if the file may be valid but cannot be read; it must not be replaced then. A file
+ * that is missing or corrupt, or that was set aside for lack of permission, gives an empty state.
+ * The last two also set `error`. */
 CB_MUST_USE bool
 proxy_state_read(struct proxy_state *s, const char *directory, struct cb_buf *error);
 CB_MUST_USE bool

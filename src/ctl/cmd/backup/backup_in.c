@@ -1,8 +1,10 @@
 /* coolbeans restore and import, which differ in their source alone. */
 
+#include <errno.h>
 #include <sys/stat.h>
 
 #include "common/base/cb_bytes.h"
+#include "common/sys/cb_errno.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/load.h"
@@ -95,8 +97,13 @@ static bool check_options(struct backup_run *r)
     }
     struct stat map;
     struct stat source;
-    if (r->id_map != NULL && stat(r->id_map, &map) == 0 && stat(r->operand, &source) == 0 &&
-        map.st_dev == source.st_dev && map.st_ino == source.st_ino) {
+    bool have_both =
+        r->id_map != NULL && stat(r->id_map, &map) == 0 && stat(r->operand, &source) == 0;
+    if (r->id_map != NULL && !have_both && !cb_errno_is_unreachable(errno)) {
+        return CB_FAIL(r->error, "cannot compare %s with %s: %s", r->id_map, r->operand,
+                       strerror(errno));
+    }
+    if (have_both && map.st_dev == source.st_dev && map.st_ino == source.st_ino) {
         return backup_run_misused(r, "--id-map would overwrite the source; name another file");
     }
     return (r->data_dir == NULL) == (r->as == NULL) ||

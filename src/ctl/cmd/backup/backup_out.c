@@ -1,5 +1,6 @@
 /* coolbeans backup, verify and export: the commands that change no job. */
 
+#include <errno.h>
 #include <inttypes.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -7,6 +8,7 @@
 
 #include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
+#include "common/sys/cb_errno.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/archive/draft.h"
 #include "ctl/client/ctl_change.h"
@@ -69,7 +71,11 @@ static bool open_as_owner(struct backup_run *r, struct survivor *s)
 {
     struct stat st;
     gid_t group = getegid();
-    bool is_switched = geteuid() == 0 && stat(r->data_dir, &st) == 0;
+    bool is_root = geteuid() == 0;
+    bool is_switched = is_root && stat(r->data_dir, &st) == 0;
+    if (is_root && !is_switched && !cb_errno_is_absence(errno)) {
+        return archive_fail_errno(r->error, "look up", r->data_dir);
+    }
     if (is_switched && (setegid(st.st_gid) != 0 || seteuid(st.st_uid) != 0)) {
         return archive_fail_errno(r->error, "become the owner of", r->data_dir);
     }
@@ -130,28 +136,47 @@ static bool earlier_policies(struct archive_sink *s, struct cb_span set)
     return earlier_job(s, NULL);
 }
 
+/* Completes the error that names the file and the cause. */
+static bool keep_unreadable(const struct backup_run *r)
+{
+    return CB_FAIL(r->error, ". Nothing was changed, because that file may be the last copy of a "
+                             "cluster's jobs. Move it, or add --overwrite");
+}
+
 /* A node that has lost its directory may start a new, empty cluster. The file is then the last copy
  * of the jobs, and the next scheduled backup must not replace it. The same applies after a reset to
  * snapshots. A file that was written after `started` is from a concurrent backup. */
 static bool may_replace(const struct backup_run *r, const struct draft *file, time_t started)
 {
     struct stat st;
-    FILE *in = !r->overwrite && file->partial[0] != '\0' ? fopen(file->path, "re") : NULL;
-    if (in == NULL) {
+    if (r->overwrite || file->partial[0] == '\0') {
         return true;
     }
-    struct cb_buf ignored = CB_BUF_NULL;
+    FILE *in = fopen(file->path, "re");
+    if (in == NULL && cb_errno_is_absence(errno)) {
+        return true;
+    }
+    if (in == NULL) {
+        (void)archive_fail_errno(r->error, "read", r->operand);
+        return keep_unreadable(r);
+    }
     struct earlier e = {.sink = {.begin = earlier_begin,
                                  .job = earlier_job,
                                  .policies = earlier_policies,
                                  .schedules = earlier_policies,
                                  .caps = earlier_policies},
                         .own = &r->tally.head,
-                        .must_be_behind = r->led_cluster != NULL && fstat(fileno(in), &st) == 0 &&
-                                          st.st_mtime < started};
-    bool is_good = archive_file_read(in, file->path, &e.sink, &ignored) && e.has_content;
+                        .must_be_behind = r->led_cluster != NULL &&
+                                          (fstat(fileno(in), &st) != 0 || st.st_mtime < started)};
+    struct archive_reader *reader = archive_reader_create(in, r->operand, r->error);
+    bool is_good = archive_reader_read(reader, &e.sink) && e.has_content;
+    bool is_unreadable = ferror(in) || archive_reader_needs_later_release(reader);
+    archive_reader_destroy(reader);
     (void)fclose(in);
-    cb_buf_fini(&ignored);
+    if (is_unreadable) {
+        return keep_unreadable(r);
+    }
+    cb_buf_clear(r->error);
     if (is_good && e.cluster == e.own->cluster) {
         return CB_FAIL(
             r->error,

@@ -80,21 +80,28 @@ static bool keeps_name_and_address(const struct recovery *c)
                           strcmp(wanted.members[0].grpc, m->grpc) == 0);
 }
 
-/* Returns whether this is the intact result of an earlier run, and sets the attic if it is. */
-static bool is_recovered(struct recovery *c)
+/* Sets `was_recovered` and the attic if this is the intact result of an earlier run. Returns false
+ * if the directory cannot be read. */
+static bool find_earlier_result(struct recovery *c)
 {
-    bool may_be = c->survivor.roster.n == 1 && report_of(c).len == 0;
-    DIR *dir = may_be ? opendir(c->run->data_dir) : NULL;
-    if (dir == NULL) {
-        return false;
+    const char *path = c->run->data_dir;
+    if (c->survivor.roster.n != 1 || report_of(c).len > 0) {
+        return true;
     }
-    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+    DIR *dir = opendir(path);
+    if (dir == NULL) {
+        return archive_fail_errno(c->run->error, "read", path);
+    }
+    const struct dirent *e;
+    for (errno = 0; (e = readdir(dir)) != NULL; errno = 0) {
         if (strncmp(e->d_name, ATTIC_PREFIX, strlen(ATTIC_PREFIX)) == 0) {
-            archive_path(c->attic, "%s/%s", c->run->data_dir, e->d_name);
+            archive_path(c->attic, "%s/%s", path, e->d_name);
+            c->was_recovered = true;
         }
     }
+    bool ok = errno == 0 || archive_fail_errno(c->run->error, "read", path);
     (void)closedir(dir);
-    return c->attic[0] != '\0';
+    return ok;
 }
 
 static void print_earlier_result(const struct recovery *c)
@@ -102,7 +109,7 @@ static void print_earlier_result(const struct recovery *c)
     char report[PATH_MAX];
     archive_path(report, "%s/" REPORT_FILE, c->attic);
     printf("%s was already recovered; nothing was changed.\n", c->run->data_dir);
-    if (access(report, F_OK) == 0) {
+    if (cb_file_exists(report)) {
         printf("It was salvaged from corrupt data. %s lists any lost jobs.\n", report);
     }
     steps_print(&(struct steps){.dir = c->run->data_dir, .member = c->self, .attic = c->attic},
@@ -230,7 +237,7 @@ static void name_attic(struct recovery *c)
 {
     const char *dir = c->run->data_dir;
     archive_path(c->attic, "%s/" ATTIC_PREFIX "%016" PRIx64, dir, c->survivor.cluster);
-    for (unsigned n = 2; access(c->attic, F_OK) == 0; n++) {
+    for (unsigned n = 2; cb_file_exists(c->attic); n++) {
         archive_path(c->attic, "%s/" ATTIC_PREFIX "%016" PRIx64 ".%u", dir, c->survivor.cluster, n);
     }
 }
@@ -294,7 +301,9 @@ static bool recover_locked(struct recovery *c)
         return false;
     }
     fprintf(stderr, "Using cluster %016" PRIx64 " in %s\n", c->survivor.cluster, c->run->data_dir);
-    c->was_recovered = is_recovered(c);
+    if (!find_earlier_result(c)) {
+        return false;
+    }
     if (c->was_recovered && keeps_name_and_address(c)) {
         print_earlier_result(c);
         return true;

@@ -1,11 +1,13 @@
 #include "ctl/cmd/backup/backup_run.h"
 
+#include <errno.h>
 #include <grp.h>
 #include <inttypes.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/cli/ctl_text.h"
@@ -156,7 +158,13 @@ bool backup_run_pour_chain(struct backup_run *r, struct archive_sink *first)
 bool backup_run_become_owner(struct backup_run *r, const char *dir)
 {
     struct stat st;
-    if (geteuid() != 0 || stat(dir, &st) != 0 || st.st_uid == 0) {
+    if (geteuid() != 0) {
+        return true;
+    }
+    if (stat(dir, &st) != 0) {
+        return cb_errno_is_absence(errno) || archive_fail_errno(r->error, "look up", dir);
+    }
+    if (st.st_uid == 0) {
         return true;
     }
     return (setgroups(0, NULL) == 0 && setgid(st.st_gid) == 0 && setuid(st.st_uid) == 0) ||

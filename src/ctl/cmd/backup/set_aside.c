@@ -88,9 +88,13 @@ static bool set_aside(struct backup_run *r)
     if (!backup_run_become_owner(r, r->data_dir) || !place_open(&place, r->data_dir, r->error)) {
         return false;
     }
-    bool is_empty = place_check_empty(&place);
-    cb_buf_clear(r->error);
-    bool ok = is_empty ? report_no_data(r) : move_data(r, &place);
+    bool has_data;
+    bool ok = place_has_data(&place, &has_data);
+    if (ok && has_data) {
+        ok = move_data(r, &place);
+    } else if (ok) {
+        ok = report_no_data(r);
+    }
     place_close(&place);
     return ok;
 }

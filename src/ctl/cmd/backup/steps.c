@@ -32,6 +32,12 @@ static void begin_step(struct plan *p, const struct cb_advice *a, const char *te
     cb_advice_append(&p->out, a, text);
 }
 
+/* The command has succeeded by now, so an error may only make its advice less exact. */
+static bool is_present(const char *path)
+{
+    return cb_file_look_up(path, 0) == CB_FILE_PRESENT;
+}
+
 static bool is_at(const struct stat *dir, const char *path)
 {
     struct stat other;
@@ -45,10 +51,10 @@ static void inspect(struct plan *p)
     struct stat ours = {0};
     struct path above = files_path("%s/../..", p->steps->dir);
     struct setting dir = settings_get(p->conf, "data-dir");
-    bool is_installed = p->conf.len > 0 || files_exist(CB_CONFIG_DIR "/node.env");
+    bool is_installed = p->conf.len > 0 || is_present(CB_CONFIG_DIR "/node.env");
     bool is_service = stat(p->steps->dir, &ours) == 0 && is_installed &&
                       is_at(&ours, dir.value[0] != '\0' ? dir.value : NODE_DIR);
-    bool is_served = ctl_served_exists(above.text) &&
+    bool is_served = is_present(files_path("%s/" CTL_SERVED_LOCK, above.text).text) &&
                      is_at(&ours, files_path("%s/" CTL_SERVED_NODE_DIR, above.text).text);
     p->self.kind = is_served    ? CB_INSTALLATION_SERVE
                    : is_service ? CB_INSTALLATION_PACKAGES

@@ -10,6 +10,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_stderr.h"
 #include "common/beanstalk/beanstalk.h"
+#include "common/sys/cb_file.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "common/sys/cb_sync.h"
@@ -172,7 +173,7 @@ static bool open_dir(struct serve *s)
         ctl_state_dir(dir, "coolbeans-serve");
     }
     if (s->options->temporary) {
-        if (ctl_served_exists(dir)) {
+        if (cb_file_look_up(files_path("%s/" CTL_SERVED_LOCK, dir).text, 0) == CB_FILE_PRESENT) {
             cb_log(CB_LOG_WARN, "serve.unused_data",
                    "dir=\"%s\" effect=\"its jobs are kept, but only served with -b DIR\"", dir);
         }

@@ -57,16 +57,15 @@ static bool check_for_data(const struct serve *s, bool *has_data)
 {
     struct place place;
     *has_data = false;
-    if (!files_exist(s->node_dir.text)) {
+    if (!cb_file_exists(s->node_dir.text)) {
         return true;
     }
     if (!place_open(&place, s->node_dir.text, s->error)) {
         return false;
     }
-    *has_data = !place_check_empty(&place);
-    cb_buf_clear(s->error);
+    bool ok = place_has_data(&place, has_data);
     place_close(&place);
-    return true;
+    return ok;
 }
 
 static int exec_import(void *data)
@@ -130,6 +129,16 @@ static bool refuse_other_binlog(const struct serve *s)
         dir, s->home.text, dir);
 }
 
+/* Returns true if the marker at `path` names this binlog. */
+static bool check_marker(const struct serve *s, const char *path, struct cb_span line)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    bool ok = files_read_if_present(path, &text, s->error) &&
+              (cb_span_eq(cb_buf_span(&text), line) || refuse_other_binlog(s));
+    cb_buf_fini(&text);
+    return ok;
+}
+
 /* An import creates a cluster, and other members may have one already. */
 static bool refuse_in_cluster(const struct serve *s)
 {
@@ -146,14 +155,11 @@ static bool import_once(struct serve *s, struct cb_span line, bool *has_imported
     struct path begun = files_path("%s/importing", s->home.text);
     struct path done = files_path("%s/imported", s->home.text);
     bool has_data;
-    if (files_exist(done.text)) {
-        return files_has_text(done.text, line) || refuse_other_binlog(s);
+    if (cb_file_exists(done.text)) {
+        return check_marker(s, done.text, line);
     }
-    if (!check_for_data(s, &has_data)) {
+    if (!check_for_data(s, &has_data) || (has_data && !check_marker(s, begun.text, line))) {
         return false;
-    }
-    if (has_data && !files_has_text(begun.text, line)) {
-        return refuse_other_binlog(s);
     }
     if (!has_data && s->n_members > 1) {
         return refuse_in_cluster(s);

@@ -33,8 +33,8 @@ static bool has_own_certificate(const struct serve *s)
     for (size_t i = 1; i < node->n; i++) {
         has_one = has_one || strncmp(node->v[i], "--tls-cert", strlen("--tls-cert")) == 0;
     }
-    if (cb_file_read(files_path("%s/node.conf", s->home.text).text, CB_CONFIG_SIZE_MAX, &conf) ==
-        0) {
+    if (cb_file_read_default(files_path("%s/node.conf", s->home.text).text, CB_CONFIG_SIZE_MAX,
+                             &conf)) {
         has_one = has_one || settings_get(cb_buf_span(&conf), "tls-cert").value[0] != '\0';
     }
     cb_buf_fini(&conf);
@@ -63,5 +63,5 @@ bool serve_private_prepare(struct serve *s)
                            !has_own_certificate(s);
     s->identity = files_path("%s/" CTL_SERVED_IDENTITY, s->served.dir);
     /* An existing file is kept, so that a restart needs no free disk space. */
-    return !s->served.is_private || files_exist(s->identity.text) || create_identity(s);
+    return !s->served.is_private || cb_file_exists(s->identity.text) || create_identity(s);
 }

@@ -5,11 +5,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #include "common/sys/cb_config.h"
+#include "common/sys/cb_file.h"
 #include "common/tls/tls_issue.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/cmd/setup/install_units.h"
@@ -69,17 +71,14 @@ static bool find_group(struct install *in)
 /* Waits for another run on this host. The lock lasts until the process exits. */
 static bool lock(const struct install *in)
 {
-    files_make_parents(files_path("%s/", in->config_dir.text).text);
+    if (!files_make_parents(files_path("%s/", in->config_dir.text).text, in->error)) {
+        return false;
+    }
     int fd = open(in->config_dir.text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX) != 0) {
         return CB_FAIL(in->error, "cannot lock %s: %s", in->config_dir.text, strerror(errno));
     }
     return true;
-}
-
-static bool read_if_present(const char *path, struct cb_buf *out, struct cb_buf *error)
-{
-    return !files_exist(path) || files_read(path, out, error);
 }
 
 static bool read_daemon(struct install *in, enum tls_role role, const char *state)
@@ -94,8 +93,8 @@ static bool read_daemon(struct install *in, enum tls_role role, const char *stat
     d->cert_path = bundle_host_path(in->config_dir.text, role);
     d->conf_path = files_path("%s/%s.conf", in->config_dir.text, tls_role_name(role));
     d->env_path = files_path("%s/%s.env", in->config_dir.text, tls_role_name(role));
-    if (!read_if_present(d->conf_path.text, &d->old_conf, in->error) ||
-        !read_if_present(d->env_path.text, &d->env, in->error)) {
+    if (!files_read_if_present(d->conf_path.text, &d->old_conf, in->error) ||
+        !files_read_if_present(d->env_path.text, &d->env, in->error)) {
         return false;
     }
     struct setting chosen = install_current(d, role == TLS_ROLE_NODE ? "data-dir" : "state-dir");
@@ -187,7 +186,7 @@ static bool write_daemon(struct install *in, struct install_daemon *d)
     if (!(d->is_reset ? reset(in, d) : record_pending(in, d))) {
         return false;
     }
-    if (files_exist(d->env_path.text)) {
+    if (cb_file_exists(d->env_path.text)) {
         printf("note: the flags in %s override %s\n", d->env_path.text, d->conf_path.text);
     }
     return put(in, d->cert_path.text, cb_buf_span(&d->identity), 0640) &&
@@ -232,7 +231,7 @@ static bool apply(struct install *in, const struct install_daemon *d)
                d->conf_path.text);
         return true;
     }
-    if (files_exist(pending(in, d, "restart").text) || (!d->was_active && is_empty_node) ||
+    if (cb_file_exists(pending(in, d, "restart").text) || (!d->was_active && is_empty_node) ||
         install_units_test("is-failed", d->role)) {
         in->has_changed = true;
         return install_units_do("enable", d->role, in->error) &&
@@ -241,7 +240,7 @@ static bool apply(struct install *in, const struct install_daemon *d)
     if (!d->was_active) { /* possibly for maintenance */
         printf("coolbeans-%s is not running; start it with 'sudo systemctl start coolbeans-%s'\n",
                tls_role_name(d->role), tls_role_name(d->role));
-    } else if (files_exist(pending(in, d, "reload").text)) {
+    } else if (cb_file_exists(pending(in, d, "reload").text)) {
         in->has_changed = true;
         return install_units_do("reload", d->role, in->error);
     }
@@ -315,6 +314,15 @@ static bool install_on_host(struct install *in)
     return ok;
 }
 
+/* Locks the file's directory until the process exits. Not every home directory allows that. */
+static void wait_for_other_run(struct path file)
+{
+    int fd = open(dirname(file.text), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)flock(fd, LOCK_EX);
+    }
+}
+
 static bool install_for_user(struct install *in)
 {
     struct path path = in->options->root != NULL
@@ -323,6 +331,10 @@ static bool install_for_user(struct install *in)
     if (path.text[0] == '\0') {
         return CB_FAIL(in->error, "HOME is not set; name the bundle in COOLBEANS_IDENTITY");
     }
+    if (!files_make_parents(path.text, in->error)) {
+        return false;
+    }
+    wait_for_other_run(path);
     struct cb_buf text = CB_BUF_NULL;
     compose_operator(in, in->options->mode != NULL ? in->options->mode : "", &text);
     /* The previous identity may be the only access to another cluster. */

@@ -87,6 +87,9 @@ CB_MUST_USE bool install_conf_check(const struct install *in, const struct insta
 
 /* ---- install_list.c ---- */
 
+/* Appends an installed file to `out`, and returns true. Returns false if it does not exist. Any
+ * other failure is fatal, so call it before the first change. */
+bool install_read_installed(const char *path, struct cb_buf *out);
 /* Composes d->identity from the bundle and the installed revocation lists, which a bundle from
  * before a revocation must not remove. Call it after install_conf_compose. */
 void install_list_keep(struct install_daemon *d);
@@ -106,6 +109,7 @@ install_quorum_check(const struct install *in, enum tls_role role, struct cb_spa
 
 /* ---- install_data.c ---- */
 
+/* Returns whether `dir` has a node's data, even if a move of it was interrupted. */
 bool install_data_exists(const char *dir);
 /* Queries the running node, or reads its directory. */
 struct install_data install_data_inspect(const struct install *in);

@@ -1,5 +1,6 @@
 /* The daemons' data directories: what the node's holds, moving it aside, and access to it. */
 #include <errno.h>
+#include <fcntl.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -12,14 +13,15 @@
 #include "ctl/cmd/setup/install.h"
 #include "ctl/cmd/setup/install_units.h"
 #include "ctl/offline/census.h"
+#include "ctl/offline/place.h"
 
 #define STATUS_TIMEOUT_NS (5 * CB_NS_PER_S)
 #define DROP_IN "/etc/systemd/system/coolbeans-%s.service.d/data-dir.conf"
 
 bool install_data_exists(const char *dir)
 {
-    return files_exist(files_path("%s/state", dir).text) ||
-           files_exist(files_path("%s/raft", dir).text);
+    return cb_file_exists(files_path("%s/state", dir).text) ||
+           cb_file_exists(files_path("%s/raft", dir).text) || place_is_interrupted(dir);
 }
 
 /* ---- inspecting ---- */
@@ -45,6 +47,17 @@ static bool ask_node(const struct install *in, struct install_data *out)
     wire_status_fini(&s);
     cb_buf_fini(&ignored);
     return out->is_running;
+}
+
+/* Only a complete directory can be counted. The reader reports one that stays incomplete. */
+static void undo_interrupted_move(const char *dir)
+{
+    struct place place;
+    struct cb_buf error = CB_BUF_NULL;
+    if (place_is_interrupted(dir) && place_open(&place, dir, &error)) {
+        place_close(&place);
+    }
+    cb_buf_fini(&error);
 }
 
 /* Runs as the directory's owner, because opening the database may create files. */
@@ -94,6 +107,7 @@ struct install_data install_data_inspect(const struct install *in)
         cb_recovery_replace("Installing deletes nothing: --fresh moves the directory aside. If it "
                             "is the last copy of the jobs, run 'coolbeans recover --salvage'");
         if (!ask_node(in, &found) && !d->was_active && !is_elsewhere) {
+            undo_interrupted_move(d->state_path.text);
             read_directory(d->state_path.text, &found);
         }
         _exit(write(ends[1], &found, sizeof found) == (ssize_t)sizeof found ? 0 : 1);
@@ -110,23 +124,29 @@ struct install_data install_data_inspect(const struct install *in)
 
 /* ---- setting aside ---- */
 
-static bool move_into(const char *dir, const char *name, const char *aside, struct cb_buf *error)
+static void print_move(const char *dir, const char *name, const char *aside)
 {
-    return files_move(files_path("%s/%s", dir, name).text, files_path("%s/%s", aside, name).text,
-                      error);
+    struct path to = files_path("%s/%s", aside, name);
+    if (cb_file_look_up(to.text, AT_SYMLINK_NOFOLLOW) != CB_FILE_ABSENT) {
+        printf("moved %s/%s to %s\n", dir, name, to.text);
+    }
 }
 
-/* The result is a data directory again. The log goes last: without its state a node refuses to
- * start, so an interruption cannot make it forget its votes. */
+/* The result is a data directory again. */
 static bool move_contents(const char *dir, struct cb_buf *error)
 {
+    struct place place;
     struct path aside = files_unused_name(files_path("%s/aside", dir).text);
-    struct stat owner;
-    if (stat(dir, &owner) != 0 || (errno = cb_file_make_dir(aside.text, 0700)) != 0 ||
-        (geteuid() == 0 && chown(aside.text, owner.st_uid, owner.st_gid) != 0)) {
-        return CB_FAIL(error, "cannot create %s: %s", aside.text, strerror(errno));
+    if (!place_open(&place, dir, error)) {
+        return false;
     }
-    return move_into(dir, "state", aside.text, error) && move_into(dir, "raft", aside.text, error);
+    bool ok = place_set_aside(&place, aside.text);
+    place_close(&place);
+    if (ok) {
+        print_move(dir, "state", aside.text);
+        print_move(dir, "raft", aside.text);
+    }
+    return ok;
 }
 
 bool install_data_set_aside(const struct install_daemon *d, struct cb_buf *error)
@@ -140,11 +160,15 @@ bool install_data_set_aside(const struct install_daemon *d, struct cb_buf *error
     }
     /* A link or a directory of the operator's choice must stay in place; a mount point does. */
     struct stat s;
-    struct cb_buf ignored = CB_BUF_NULL;
-    bool is_moved = install_current(d, "data-dir").value[0] == '\0' && lstat(dir, &s) == 0 &&
-                    !S_ISLNK(s.st_mode) && files_set_aside(dir, &ignored);
-    cb_buf_fini(&ignored);
-    return is_moved || move_contents(dir, error);
+    if (install_current(d, "data-dir").value[0] == '\0' && lstat(dir, &s) == 0 &&
+        !S_ISLNK(s.st_mode)) {
+        bool ok = files_set_aside(dir, error);
+        if (ok || !cb_file_exists(dir)) { /* the rename can succeed, and its sync fail */
+            return ok;
+        }
+        cb_buf_clear(error);
+    }
+    return move_contents(dir, error);
 }
 
 /* ---- a data-dir of the operator's choice ---- */
@@ -152,7 +176,9 @@ bool install_data_set_aside(const struct install_daemon *d, struct cb_buf *error
 static bool create_directory(const char *dir, struct cb_buf *error)
 {
     const struct passwd *user = getpwnam(INSTALL_USER);
-    files_make_parents(dir);
+    if (!files_make_parents(dir, error)) {
+        return false;
+    }
     if (user == NULL || (errno = cb_file_make_dir(dir, 0700)) != 0 ||
         chown(dir, user->pw_uid, user->pw_gid) != 0) {
         return CB_FAIL(error, "cannot create %s for the user " INSTALL_USER ": %s", dir,

@@ -4,6 +4,7 @@
  * no jobs and no other member depends on its votes. */
 #include <inttypes.h>
 
+#include "common/sys/cb_file.h"
 #include "common/tls/tls_issue.h"
 #include "ctl/cmd/setup/install.h"
 #include "ctl/offline/census.h"
@@ -12,13 +13,11 @@
 static bool trusts_another_ca(const struct install_daemon *d)
 {
     struct cb_buf trusted = CB_BUF_NULL;
-    struct cb_buf ignored = CB_BUF_NULL;
     const char *key = install_current(d, "tls-ca").value[0] != '\0' ? "tls-ca" : "tls-cert";
-    bool is_other = d->has_tls && files_read(install_current(d, key).value, &trusted, &ignored) &&
+    bool is_other = d->has_tls && install_read_installed(install_current(d, key).value, &trusted) &&
                     tls_issue_expires_s(cb_buf_span(&trusted)) != 0 &&
                     !tls_issue_shares_ca(d->part.pem, cb_buf_span(&trusted));
     cb_buf_fini(&trusted);
-    cb_buf_fini(&ignored);
     return is_other;
 }
 
@@ -76,7 +75,7 @@ static bool check_data_dir(const struct install *in)
         "it. Otherwise move it first: sudo "
         "systemctl stop coolbeans-node && sudo mkdir -p %s && sudo mv %s/state %s/raft%s %s",
         dir, usual.text, dir, usual.text, usual.text,
-        files_exist(history.text + 1) ? history.text : "", dir);
+        cb_file_exists(history.text + 1) ? history.text : "", dir);
 }
 
 static bool refuse(const struct install *in, const struct install_data *data)
@@ -176,8 +175,8 @@ static void warn_of_local_node(const struct install *in)
     struct path dir = files_path("%s" INSTALL_NODE_STATE, in->root.text);
     const struct install_daemon *proxy = &in->daemons[0];
     struct setting nodes = install_current(proxy, "nodes");
-    if (!proxy->has_tls && install_data_exists(dir.text) && nodes.value[0] != '\0' &&
-        strcmp(nodes.value, install_bundled(proxy, "nodes").value) != 0) {
+    if (!proxy->has_tls && cb_file_is_reachable(files_path("%s/state", dir.text).text) &&
+        nodes.value[0] != '\0' && strcmp(nodes.value, install_bundled(proxy, "nodes").value) != 0) {
         fprintf(
             stderr,
             "warning: the proxy now uses the bundle's cluster. Any jobs of this host's own node "

@@ -12,8 +12,7 @@
 static struct setting configured(const struct install *in, const char *daemon, const char *key)
 {
     struct cb_buf conf = CB_BUF_NULL;
-    (void)!cb_file_read(files_path("%s/%s.conf", in->config_dir.text, daemon).text, TLS_FILE_MAX,
-                        &conf);
+    (void)install_read_installed(files_path("%s/%s.conf", in->config_dir.text, daemon).text, &conf);
     struct setting addresses = ctl_installed_addresses(cb_buf_span(&conf), key);
     cb_buf_fini(&conf);
     return addresses;
@@ -39,7 +38,7 @@ static bool learn_members(const struct install *in, struct ctl_status *s)
 {
     struct ctl_identity id = {CTL_IDENTITY_HOST,
                               bundle_host_path(in->config_dir.text, TLS_ROLE_OPERATOR)};
-    if (!files_exist(id.path.text)) {
+    if (!cb_file_exists(id.path.text)) {
         id = ctl_installed_identity(); /* a proxy's certificate may not read the status */
     }
     struct cb_buf ignored = CB_BUF_NULL;
@@ -98,8 +97,8 @@ bool install_quorum_check(const struct install *in, enum tls_role role, struct c
     struct cb_buf after = CB_BUF_NULL;
     struct ctl_status s;
     bool ok = true;
-    if (!in->options->is_forced && cb_file_read(bundle_host_path(in->config_dir.text, role).text,
-                                                TLS_FILE_MAX, &before) == 0) {
+    if (!in->options->is_forced &&
+        install_read_installed(bundle_host_path(in->config_dir.text, role).text, &before)) {
         cb_buf_append(&after, cb_buf_span(&before).ptr, cb_buf_len(&before));
         /* Only this host's own CA counts: a former CA may revoke every name. */
         (void)tls_issue_merge_lists(&after, lists, CB_SPAN_NULL);

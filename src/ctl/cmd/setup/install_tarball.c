@@ -1,4 +1,5 @@
 /* Sets up a host for an unpacked tarball: the user, and units that run the daemons from there. */
+#include <errno.h>
 #include <ftw.h>
 #include <grp.h>
 #include <pwd.h>
@@ -52,16 +53,14 @@ static const char *find_obstacle(const char *dir)
 static bool is_foreign_unit(enum tls_role role)
 {
     struct path path = files_path(UNIT_PATH, tls_role_name(role));
-    if (!files_exist(path.text)) {
+    struct cb_buf text = CB_BUF_NULL;
+    if (!install_read_installed(path.text, &text)) {
+        cb_buf_fini(&text);
         return install_units_have(role);
     }
-    struct cb_buf text = CB_BUF_NULL;
-    struct cb_buf ignored = CB_BUF_NULL;
-    bool is_ours = files_read(path.text, &text, &ignored) &&
-                   cb_buf_len(&text) >= strlen(UNIT_MARK) &&
+    bool is_ours = cb_buf_len(&text) >= strlen(UNIT_MARK) &&
                    memcmp(cb_buf_span(&text).ptr, UNIT_MARK, strlen(UNIT_MARK)) == 0;
     cb_buf_fini(&text);
-    cb_buf_fini(&ignored);
     return !is_ours;
 }
 
@@ -70,7 +69,7 @@ bool install_tarball_find(struct install *in)
     struct path dir = {""};
     if (in->options->root != NULL ||
         readlink("/proc/self/exe", dir.text, sizeof dir.text - 1) < 0 || !go_up(&dir) ||
-        !go_up(&dir) || !files_exist(files_path(TEMPLATES, dir.text).text)) {
+        !go_up(&dir) || !cb_file_exists(files_path(TEMPLATES, dir.text).text)) {
         return true;
     }
     const char *obstacle = find_obstacle(dir.text);
@@ -164,6 +163,7 @@ static bool sync_programs(const struct install *in)
     for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++) {
         struct path dir = files_path("%s/%s", in->tarball.text, folders[i]);
         int err = nftw(dir.text, sync_entry, 4, FTW_PHYS);
+        err = err < 0 && errno != ENOENT ? errno : err;
         if (err > 0) {
             return CB_FAIL(in->error, "cannot sync %s: %s", dir.text, strerror(err));
         }

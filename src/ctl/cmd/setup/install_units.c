@@ -44,7 +44,7 @@ bool install_units_test(const char *verb, enum tls_role role)
 
 bool install_units_is_systemd_running(void)
 {
-    return files_exist("/run/systemd/system");
+    return cb_file_is_reachable("/run/systemd/system");
 }
 
 bool install_units_have(enum tls_role role)

@@ -1,4 +1,5 @@
 /* The history's tasks on a real file: replays, gaps, other logs, limits and corruption. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -349,6 +350,71 @@ static void a_corrupt_file_is_replaced(CB_UNUSED void **state)
     assert_int_equal(list(), 1);
 }
 
+static bool do_reads_fail;
+
+static ssize_t read_or_fail(int fd, void *bytes, size_t len, off_t offset)
+{
+    errno = EIO;
+    return do_reads_fail ? -1 : pread(fd, bytes, len, offset);
+}
+
+/* Restarts with one record in the file, and with reads that fail while `do_reads_fail` is set. */
+static void restart_on_a_bad_disk(void)
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    (void)vfs->xSetSystemCall(vfs, "pread", (sqlite3_syscall_ptr)read_or_fail);
+    (void)vfs->xSetSystemCall(vfs, "pread64", (sqlite3_syscall_ptr)read_or_fail);
+    finish_job(1, "body");
+    run();
+    restart_at(r->last.index);
+    assert_int_equal(list(), 1);
+    restart_at(r->last.index);
+}
+
+/* Each second has an entry of the log, and a query. */
+static void pass_seconds(unsigned seconds, bool is_failing)
+{
+    do_reads_fail = is_failing;
+    for (unsigned i = 0; i < seconds; i++) {
+        end_entry();
+        (void)ask(&(struct history_question){.query.limit = 1});
+    }
+    do_reads_fail = false;
+}
+
+static void failed_reads_delete_nothing(CB_UNUSED void **state)
+{
+    restart_on_a_bad_disk();
+    pass_seconds(590, true);
+    pass_seconds(70, false);
+    pass_seconds(20, true);
+    assert_int_equal(r->task.counters.restarts, 0);
+    assert_int_equal(list(), 1);
+}
+
+static void a_file_is_replaced_after_ten_minutes_of_failed_reads(CB_UNUSED void **state)
+{
+    restart_on_a_bad_disk();
+    pass_seconds(601, true);
+    assert_int_equal(r->task.counters.restarts, 1);
+    pass_seconds(10, false);
+    finish_job(2, "body");
+    assert_int_equal(list(), 1);
+}
+
+static void failed_reads_beside_a_stalled_log_delete_nothing(CB_UNUSED void **state)
+{
+    restart_on_a_bad_disk();
+    do_reads_fail = true;
+    for (unsigned i = 0; i < 200; i++) {
+        r->task.now_ms += 5000;
+        history_store_run(r->store, &r->task);
+    }
+    do_reads_fail = false;
+    assert_int_equal(r->task.counters.restarts, 0);
+    assert_int_equal(list(), 1);
+}
+
 static void copy_file(const char *from, const char *to)
 {
     struct cb_buf bytes = CB_BUF_NULL;
@@ -409,6 +475,9 @@ int main(void)
         TEST(at_its_size_the_oldest_finished_jobs_go),
         TEST(at_its_size_waiting_jobs_go_before_errors),
         TEST(a_corrupt_file_is_replaced),
+        TEST(failed_reads_delete_nothing),
+        TEST(a_file_is_replaced_after_ten_minutes_of_failed_reads),
+        TEST(failed_reads_beside_a_stalled_log_delete_nothing),
         TEST(a_lower_limit_trims_in_small_steps),
         TEST(a_reader_or_a_later_version_deletes_nothing),
         TEST(a_step_of_the_clock_moves_no_record),

@@ -81,7 +81,7 @@ static void in_a_directory(void **state)
     assert_true(proxy_state_read(&s, dir, &error));
     expect_same(&s, &some);
     assert_int_equal(truncate(file, 9), 0);
-    assert_false(proxy_state_read(&s, dir, &error));
+    assert_true(proxy_state_read(&s, dir, &error));
     cb_buf_append(&error, "", 1);
     assert_non_null(strstr((const char *)cb_buf_span(&error).ptr, file));
     cb_buf_clear(&error);
