@@ -30,18 +30,31 @@ spec:
                   mkdir -p /backups/{{ $name }}
                   cd /backups/{{ $name }}
                   file=$(date -u +%Y%m%dT%H%M%SZ).backup
-                  coolbeans backup --timeout 30s "$file"
-                  report=$(coolbeans verify "$file")
+                  # The backup gets its name last, so that .cluster is true of every named one after any failure.
+                  coolbeans backup --timeout 30s --overwrite .next
+                  report=$(coolbeans verify .next)
                   echo "$report"
                   # A cluster that has started again empty must not rotate out the backups of its predecessor.
                   cluster=$(echo "$report" | sed -n 's/^of the cluster \([0-9a-f]*\) .*/\1/p')
-                  last=$(cat .cluster 2>/dev/null || echo "$cluster")
-                  if [ "$last" != "$cluster" ]; then
-                    mkdir -p "cluster-$last"
-                    ls [0-9]*T*Z.backup | grep -vx "$file" | xargs -r mv -v -t "cluster-$last"
+                  # Unlike `test -e` and a glob, ls fails if it cannot read.
+                  names=$(ls -A)
+                  last=
+                  if echo "$names" | grep -qxF .cluster; then
+                    last=$(cat .cluster)
+                    if [ "$last" != "$cluster" ]; then
+                      mkdir -p "cluster-$last"
+                      echo "$names" | sed -n '/^[0-9].*T.*Z\.backup$/p' | xargs -r mv -v -t "cluster-$last"
+                    fi
                   fi
-                  echo "$cluster" >.cluster
-                  ls -r [0-9]*T*Z.backup | tail -n +{{ add1 .Values.backup.keep }} | xargs -r rm -v
+                  if [ "$last" != "$cluster" ]; then
+                    echo "$cluster" >.cluster.new
+                    sync -f .
+                    mv .cluster.new .cluster
+                  fi
+                  mv -v .next "$file"
+                  sync -f .
+                  names=$(ls -r)
+                  echo "$names" | sed -n '/^[0-9].*T.*Z\.backup$/p' | tail -n +{{ add1 .Values.backup.keep }} | xargs -r rm -v
               env:
                 {{- include "coolbeans.identityVariable" . | nindent 16 }}
               volumeMounts:
