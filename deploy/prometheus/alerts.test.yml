@@ -349,8 +349,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: c, tube: pay }
             exp_annotations:
-              summary: "Work has stopped in pay"
-              description: &stuck "The tube is full or looping, or has been stalled, behind or failing for 15 minutes. 'coolbeans doctor --tubes' shows the cause."
+              summary: "pay is full or looping, or its work has stopped"
+              description: &stuck "'coolbeans doctor --tubes' shows the cause and the next step."
               runbook: operations/troubleshooting.md#jobs-wait
       - { eval_time: 20m, alertname: CoolbeansJobsExpiring }
       - { eval_time: 26m, alertname: CoolbeansTubeStuck }
@@ -359,9 +359,48 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: c }
             exp_annotations:
-              summary: "Work has stopped in one of the smaller tubes"
+              summary: "One of the smaller tubes is full or looping, or its work has stopped"
               description: *stuck
               runbook: operations/troubleshooting.md#jobs-wait
+
+  - name: each reason for a warning has its own alert and text, so that a lasting one hides no other
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x20' }
+      - { series: 'coolbeans_tube_stuck{job="c",instance="n1",tube="pay"}', values: '1x20' }
+      - { series: 'coolbeans_tube_stuck{job="c",instance="n1",tube="mail"}', values: '1x20' }
+      - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="pay",reason="full"}', values: '1x20' }
+      - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="pay",reason="looping"}', values: '1x20' }
+      - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="pay",reason="stopped"}', values: '1x20' }
+      - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="pay",reason="failed"}', values: '_x10 1x10' }
+      - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="mail",reason="failed"}', values: '1x20' }
+      - { series: 'coolbeans_other_tubes_warnings{job="c",instance="n1",reason="no_workers"}', values: '2x20' }
+      - { series: 'coolbeans_other_tubes_warnings{job="c",instance="n1",reason="failed"}', values: '0x20' }
+      - { series: 'coolbeans_schedule_failed{job="c",instance="n1",schedule="dump"}', values: '_x10 1x10' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansTubeStuck"}', value: 4 }
+          - { labels: '{alertname="CoolbeansJobsFailed"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansTubeStuck"}', value: 4 }
+          - { labels: '{alertname="CoolbeansJobsFailed"}', value: 2 }
+          - { labels: '{alertname="CoolbeansScheduledJobFailed"}', value: 1 }
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CoolbeansTubeStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, job: c, tube: pay, reason: full }
+            exp_annotations: { summary: "pay is full, and refuses puts", description: *stuck, runbook: &waits "operations/troubleshooting.md#jobs-wait" }
+          - exp_labels: { severity: warning, job: c, tube: pay, reason: looping }
+            exp_annotations: { summary: "pay has a job that fails again and again", description: *stuck, runbook: *waits }
+          - exp_labels: { severity: warning, job: c, tube: pay, reason: stopped }
+            exp_annotations: { summary: "pay has work, but has finished no job for 15 minutes", description: *stuck, runbook: *waits }
+          - exp_labels: { severity: warning, job: c, reason: no_workers }
+            exp_annotations: { summary: "One of the smaller tubes has had no workers for 15 minutes", description: *stuck, runbook: *waits }
 
   - name: only lasting expiry fires an alert
     interval: 30s

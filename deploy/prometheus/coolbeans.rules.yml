@@ -31,6 +31,12 @@ groups:
         expr: >-
           max by (job, tube) ((coolbeans_tube_stuck or coolbeans_other_tubes_stuck)
           and on (job, instance) coolbeans_serving == 1)
+      - record: tube:coolbeans:warning
+        expr: >-
+          max by (job, tube, reason) ((coolbeans_tube_warning or coolbeans_other_tubes_warnings)
+          and on (job, instance) coolbeans_serving == 1)
+      - record: schedule:coolbeans:failed
+        expr: max by (job, schedule) (coolbeans_schedule_failed and on (job, instance) coolbeans_serving == 1)
       - record: tube:coolbeans:expiring
         expr: >-
           max by (job, tube) (coolbeans_tube_trouble{symptom="expiring"}
@@ -136,14 +142,30 @@ groups:
           summary: "A ready job in {{ or $labels.tube `one of the smaller tubes` }} is {{ $value | humanizeDuration }} old"
           description: "Its tube is paused or has too few workers, or more urgent jobs keep overtaking it, or its group is blocked: check 'coolbeans tubes'."
           runbook: operations/troubleshooting.md#jobs-wait
+      # The nodes decide these as 'coolbeans doctor --tubes' does, and have already waited where that is needed.
       - alert: CoolbeansTubeStuck
-        # The nodes decide this as 'coolbeans doctor --tubes' does, and have already waited where that is needed.
-        expr: last_over_time(tube:coolbeans:stuck[2m]) > 0
+        # Nodes up to 0.8.0 export only the second metric, which has no reason.
+        expr: >-
+          last_over_time(tube:coolbeans:warning{reason=~"full|looping|no_workers|stopped"}[2m]) > 0
+          or (last_over_time(tube:coolbeans:stuck[2m]) > 0 unless on (job) last_over_time(tube:coolbeans:warning[2m]))
         labels: { severity: warning }
         annotations:
-          summary: "Work has stopped in {{ or $labels.tube `one of the smaller tubes` }}"
-          description: "The tube is full or looping, or has been stalled, behind or failing for 15 minutes. 'coolbeans doctor --tubes' shows the cause."
+          summary: >-
+            {{ or $labels.tube `One of the smaller tubes` }}
+            {{ if eq $labels.reason `full` }}is full, and refuses puts
+            {{- else if eq $labels.reason `looping` }}has a job that fails again and again
+            {{- else if eq $labels.reason `no_workers` }}has had no workers for 15 minutes
+            {{- else if eq $labels.reason `stopped` }}has work, but has finished no job for 15 minutes
+            {{- else }}is full or looping, or its work has stopped{{ end }}
+          description: "'coolbeans doctor --tubes' shows the cause and the next step."
           runbook: operations/troubleshooting.md#jobs-wait
+      - alert: CoolbeansJobsFailed
+        expr: last_over_time(tube:coolbeans:warning{reason="failed"}[2m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Far more jobs of {{ or $labels.tube `one of the smaller tubes` }} fail for good than earlier"
+          description: "'coolbeans jobs TUBE --failed --since 15m' lists them with their errors."
+          runbook: operations/troubleshooting.md#buried-jobs
       - alert: CoolbeansJobsExpiring
         expr: last_over_time(tube:coolbeans:expiring[5m]) > 0
         for: 15m
@@ -258,6 +280,13 @@ groups:
           summary: "The last run of the schedule {{ $labels.schedule }} was {{ $labels.event }}"
           description: "Its previous job was unfinished, or its tube or the cluster is full."
           runbook: operations/troubleshooting.md#a-schedule-does-not-run
+      - alert: CoolbeansScheduledJobFailed
+        expr: last_over_time(schedule:coolbeans:failed[2m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A job of the schedule {{ $labels.schedule }} has failed for good"
+          description: "'coolbeans doctor' names the job, and 'coolbeans show ID' prints its error."
+          runbook: operations/troubleshooting.md#a-scheduled-job-has-failed
       # A restarted node reports these counts only after they have risen, so the window must reach back past an outage.
       - alert: CoolbeansScheduledRunsDelayed
         expr: >-

@@ -73,6 +73,7 @@ USES = {
     "schedule": {
         "capacity": "a run waits while its tube is full",
         "event": "a run's record names its schedule",
+        "failure": "a run whose job is a dead letter has failed",
     },
     "unique": {
         "capacity": "a put that replaces a job needs only the difference",

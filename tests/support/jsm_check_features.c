@@ -350,6 +350,12 @@ static void check_schedules(struct check *c)
     CHECK(c, bytes == all->bytes);
     check_block(&c->memory.jobs, sizeof(*all));
     check_block(&c->memory.jobs, all->cap * sizeof(*all->all));
+    check_map(c, &all->outcome_by_job);
+    CHECK(c, all->n_outcomes >= all->view.n &&
+                 all->n_outcomes <= all->view.n + all->outcome_by_job.len);
+    for (uint32_t i = 0; i < all->n_outcomes; i++) {
+        check_block(&c->memory.jobs, sizeof(struct jsm_schedule_outcome));
+    }
     check_stored(c, &all->stored, all->view.n > 0);
 }
 

@@ -13,9 +13,14 @@
 #define FEW_RESERVES 3   /* a running job with more is likely to fail again */
 
 const char *const symptom_names[SYMPTOM_END] = {
-    [SYMPTOM_STALLED] = "stalled",   [SYMPTOM_FAILING] = "failing",   [SYMPTOM_BEHIND] = "behind",
-    [SYMPTOM_EXPIRING] = "expiring", [SYMPTOM_LOOPING] = "looping",   [SYMPTOM_BLOCKED] = "blocked",
-    [SYMPTOM_FULL] = "full",         [SYMPTOM_RETRYING] = "retrying", [SYMPTOM_FAILED] = "failed",
+    [SYMPTOM_STALLED] = "stalled",   [SYMPTOM_FAILING] = "failing", [SYMPTOM_BEHIND] = "behind",
+    [SYMPTOM_EXPIRING] = "expiring", [SYMPTOM_LOOPING] = "looping", [SYMPTOM_BLOCKED] = "blocked",
+    [SYMPTOM_FULL] = "full",         [SYMPTOM_FAILED] = "failed",
+};
+
+const char *const alarm_names[ALARM_END] = {
+    [ALARM_FULL] = "full",       [ALARM_LOOPING] = "looping", [ALARM_NO_WORKERS] = "no_workers",
+    [ALARM_STOPPED] = "stopped", [ALARM_FAILED] = "failed",
 };
 
 /* ---- figures ---- */
@@ -146,14 +151,24 @@ static bool is_behind(const struct wire_tube_row *t)
            (t->reserved == 0 && diagnosis_idle_ms(t) >= DIAGNOSIS_LONG_WAIT_MS);
 }
 
-/* A run that only sets its job aside may be no failure, so only a series of them counts. */
+static uint64_t failed_jobs(const struct wire_tube_row *t)
+{
+    return t->buried + t->dead_letters + t->failed_elsewhere;
+}
+
+/* The node compares the latest jobs with the earlier ones. An older leader counts only runs. */
 static bool is_failing(const struct wire_tube_row *t)
 {
     const struct wire_tube_flow *f = &t->flow;
-    uint64_t certain = cb_excess(f->failures, t->progress.set_aside);
+    const struct wire_tube_progress *p = &t->progress;
     bool is_most = UINT64_C(2) * f->failures > f->runs;
-    return (certain >= MANY_JOBS && is_most) ||
-           (t->progress.failed_jobs >= MANY_JOBS && (is_most || f->runs < MANY_JOBS));
+    if (p->failed_jobs >= MANY_JOBS && (is_most || f->runs < MANY_JOBS)) {
+        return true;
+    }
+    if (!p->counts_jobs) {
+        return is_most && cb_excess(f->failures, p->set_aside) >= MANY_JOBS;
+    }
+    return p->first_failures > 0 && t->ready + t->reserved + t->delayed + failed_jobs(t) > 0;
 }
 
 static bool is_expiring(const struct wire_tube_row *t)
@@ -164,11 +179,6 @@ static bool is_expiring(const struct wire_tube_row *t)
            (p->expired_jobs >= FEW_EXPIRIES && (is_notable || t->flow.runs < MANY_JOBS));
 }
 
-static uint64_t failed_jobs(const struct wire_tube_row *t)
-{
-    return t->buried + t->dead_letters + t->failed_elsewhere;
-}
-
 static bool has_many_retries(const struct wire_tube_row *t)
 {
     /* An older leader has only the longer period, which can only have more. */
@@ -177,23 +187,23 @@ static bool has_many_retries(const struct wire_tube_row *t)
     return t->retrying >= MANY_JOBS && t->retrying > cb_max(successes, failed_jobs(t));
 }
 
-static unsigned bit_if(bool holds, enum symptom s)
+static unsigned bit_if(bool holds, unsigned place)
 {
-    return (unsigned)holds << s;
+    return (unsigned)holds << place;
 }
 
 static unsigned symptoms_of(const struct wire_tube_row *t)
 {
-    unsigned full = bit_if(t->flow.is_full, SYMPTOM_FULL);
+    unsigned always = bit_if(t->flow.is_full, SYMPTOM_FULL) |
+                      bit_if(t->progress.unusual_failures > 0, SYMPTOM_FAILED);
     if (t->pause_left_ms > 0) {
-        return full;
+        return always;
     }
-    return full | bit_if(is_stalled(t), SYMPTOM_STALLED) | bit_if(is_failing(t), SYMPTOM_FAILING) |
-           bit_if(is_behind(t), SYMPTOM_BEHIND) | bit_if(is_expiring(t), SYMPTOM_EXPIRING) |
+    return always | bit_if(is_stalled(t), SYMPTOM_STALLED) |
+           bit_if(is_failing(t), SYMPTOM_FAILING) | bit_if(is_behind(t), SYMPTOM_BEHIND) |
+           bit_if(is_expiring(t), SYMPTOM_EXPIRING) |
            bit_if(t->flow.suspect.role == WIRE_SUSPECT_LOOPS, SYMPTOM_LOOPING) |
-           bit_if(judge_blocker(t) == CONCERN_TROUBLE, SYMPTOM_BLOCKED) |
-           bit_if(has_many_retries(t), SYMPTOM_RETRYING) |
-           bit_if(failed_jobs(t) >= MANY_JOBS, SYMPTOM_FAILED);
+           bit_if(judge_blocker(t) == CONCERN_TROUBLE, SYMPTOM_BLOCKED);
 }
 
 /* ---- causes ---- */
@@ -251,11 +261,14 @@ static struct cause explain_waiting(const struct wire_tube_row *t, const struct 
 
 static struct cause explain_runs(const struct wire_tube_row *t)
 {
-    if (has_many_retries(t)) {
-        return (struct cause){TUBE_RETRYING, CONCERN_TROUBLE};
+    if (t->progress.unusual_failures > 0) {
+        return (struct cause){TUBE_FAILED, CONCERN_TROUBLE};
+    }
+    if (has_many_retries(t) || t->progress.endless_job != 0) {
+        return (struct cause){TUBE_RETRYING, CONCERN_NOTICE};
     }
     if (failed_jobs(t) > 0) {
-        return (struct cause){TUBE_FAILED, trouble_if(failed_jobs(t) >= MANY_JOBS, CONCERN_NOTICE)};
+        return (struct cause){TUBE_FAILED, CONCERN_NOTICE};
     }
     if (t->progress.postponed >= MANY_JOBS && diagnosis_finished(t) == 0) {
         return (struct cause){TUBE_POSTPONED, CONCERN_NOTICE};
@@ -273,23 +286,20 @@ static bool has_stopped(const struct wire_tube_row *t, const struct diagnosis *d
     bool stays_behind = diagnosis_has(d, SYMPTOM_BEHIND) && t->open_ms >= DIAGNOSIS_LONG_WAIT_MS &&
                         !p->is_worker_elsewhere && p->unfinished_ms >= DIAGNOSIS_LONG_WAIT_MS &&
                         (p->growing_ms >= DIAGNOSIS_LONG_WAIT_MS || t->flow.runs >= MANY_JOBS);
+    uint64_t failing_ms = p->first_failures > 0 ? p->unfinished_ms : p->failing_ms;
     return stays_behind ||
            (diagnosis_has(d, SYMPTOM_STALLED) && overdue_ms(t) >= DIAGNOSIS_LONG_WAIT_MS) ||
-           (diagnosis_has(d, SYMPTOM_FAILING) && p->failing_ms >= DIAGNOSIS_LONG_WAIT_MS);
+           (diagnosis_has(d, SYMPTOM_FAILING) && failing_ms >= DIAGNOSIS_LONG_WAIT_MS);
 }
 
-static enum alarm alarm_of(const struct wire_tube_row *t, const struct diagnosis *d)
+static unsigned alarms_of(const struct wire_tube_row *t, const struct diagnosis *d)
 {
-    if (diagnosis_has(d, SYMPTOM_FULL)) {
-        return ALARM_FULL;
-    }
-    if (diagnosis_has(d, SYMPTOM_LOOPING)) {
-        return ALARM_LOOPING;
-    }
-    if (d->wait == TUBE_NO_WORKERS && diagnosis_idle_ms(t) >= DIAGNOSIS_LONG_WAIT_MS) {
-        return ALARM_NO_WORKERS;
-    }
-    return has_stopped(t, d) ? ALARM_STOPPED : ALARM_NONE;
+    bool is_deserted = d->wait == TUBE_NO_WORKERS && diagnosis_idle_ms(t) >= DIAGNOSIS_LONG_WAIT_MS;
+    return bit_if(diagnosis_has(d, SYMPTOM_FULL), ALARM_FULL) |
+           bit_if(diagnosis_has(d, SYMPTOM_LOOPING), ALARM_LOOPING) |
+           bit_if(is_deserted, ALARM_NO_WORKERS) |
+           bit_if(!is_deserted && has_stopped(t, d), ALARM_STOPPED) |
+           bit_if(diagnosis_has(d, SYMPTOM_FAILED), ALARM_FAILED);
 }
 
 struct diagnosis diagnose(const struct wire_tube_row *t)
@@ -305,6 +315,7 @@ struct diagnosis diagnose(const struct wire_tube_row *t)
     d.state = worst.state;
     d.concern = trouble_if(d.symptoms != 0, worst.concern);
     d.symptom = d.symptoms != 0 ? (enum symptom)__builtin_ctz(d.symptoms) : SYMPTOM_NONE;
-    d.alarm = alarm_of(t, &d);
+    d.alarms = alarms_of(t, &d);
+    d.alarm = d.alarms != 0 ? (enum alarm)__builtin_ctz(d.alarms) : ALARM_NONE;
     return d;
 }

@@ -32,13 +32,12 @@ enum symptom {
     SYMPTOM_NONE,
     SYMPTOM_STALLED,
     SYMPTOM_FAILING,
+    SYMPTOM_FAILED,
     SYMPTOM_BEHIND,
     SYMPTOM_EXPIRING,
     SYMPTOM_LOOPING,
     SYMPTOM_BLOCKED,
     SYMPTOM_FULL,
-    SYMPTOM_RETRYING,
-    SYMPTOM_FAILED,
     SYMPTOM_END
 };
 
@@ -52,7 +51,18 @@ enum concern {
 };
 
 /* Trouble for which `doctor --tubes` warns and an alert fires. */
-enum alarm { ALARM_NONE, ALARM_FULL, ALARM_LOOPING, ALARM_NO_WORKERS, ALARM_STOPPED };
+enum alarm {
+    ALARM_NONE,
+    ALARM_FULL,
+    ALARM_LOOPING,
+    ALARM_NO_WORKERS,
+    ALARM_STOPPED,
+    ALARM_FAILED,
+    ALARM_END
+};
+
+/* Their names in metrics; NULL for ALARM_NONE. */
+extern const char *const alarm_names[ALARM_END];
 
 struct diagnosis {
     enum concern concern;
@@ -60,7 +70,8 @@ struct diagnosis {
     unsigned symptoms;    /* see diagnosis_has */
     enum tube_state state;
     enum tube_state wait; /* of the ready jobs; `state` may be about failed ones instead */
-    enum alarm alarm;
+    enum alarm alarm;     /* the first one */
+    unsigned alarms;      /* a bit for each, so that a lasting one hides no other */
 };
 
 struct diagnosis diagnose(const struct wire_tube_row *t);

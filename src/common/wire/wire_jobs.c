@@ -137,6 +137,12 @@ static const struct wire_field progress_fields[] = {
     [15] = WIRE_FIELD(wire_tube_progress, last_cause),
     [16] = WIRE_FIELD(wire_tube_progress, is_worker_elsewhere),
     [17] = WIRE_FIELD(wire_tube_progress, set_aside),
+    [18] = WIRE_FIELD(wire_tube_progress, counts_jobs),
+    [19] = WIRE_FIELD(wire_tube_progress, first_failures),
+    [20] = WIRE_FIELD(wire_tube_progress, finished),
+    [21] = WIRE_FIELD(wire_tube_progress, unusual_failures),
+    [22] = WIRE_FIELD(wire_tube_progress, unusual_ms),
+    [23] = WIRE_FIELD(wire_tube_progress, endless_job),
 };
 static const struct wire_table progress = WIRE_TABLE(tube_progress, progress_fields, NULL);
 

@@ -22,6 +22,7 @@ static const struct wire_field last_job_fields[] = {
     [1] = WIRE_FIELD(wire_last_job, state),
     [2] = WIRE_FIELD(wire_last_job, condition),
     [3] = WIRE_FIELD(wire_last_job, tube),
+    [4] = WIRE_FIELD(wire_last_job, failed_job),
 };
 static const struct wire_table last_job = WIRE_TABLE(last_job, last_job_fields, check_last_job);
 

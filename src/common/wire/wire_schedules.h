@@ -22,6 +22,7 @@ struct wire_last_job {
     uint32_t state;     /* CB_STATE_READY ...; 0: there is no such job */
     uint32_t condition; /* enum cb_condition */
     char tube[CB_TUBE_NAME_MAX + 1];
+    uint64_t failed_job;
 };
 
 struct wire_schedule_page {

@@ -18,7 +18,9 @@ static const struct wording {
     [TUBE_OK] = {NULL, "", "Raise the cap, or remove jobs", "policy show", "", false},
     [TUBE_FAILED] = {"failed", "failed",
         "Fix the cause, then redrive or delete the jobs", "jobs", " --failed", false},
-    [TUBE_RETRYING] = {"retrying", "retrying", "Read the errors", "jobs", " --retrying", false},
+    [TUBE_RETRYING] = {"retrying", "retrying",
+        "Read the errors. If workers release jobs only to wait, set count-releases=no",
+        "jobs", " --retrying", false},
     [TUBE_PAUSED] = {"paused", "paused", "Wait, or resume the tube", "pause", " 0", false},
     [TUBE_LOOPING] = {"looping", "looping",
         "Read its error first. If only this job fails, bury it; otherwise set backoff",
@@ -44,6 +46,10 @@ static const struct wording restart_watchers = {
     .advice = "Restart the workers that take no jobs", .command = "workers", .arguments = ""};
 static const struct wording find_failures = {
     .advice = "Check whether one worker fails, or all", .command = "workers", .arguments = ""};
+static const struct wording limit_attempts = {
+    .advice = "Read the errors, and set max-attempts unless jobs may be retried for ever",
+    .command = "jobs",
+    .arguments = " --retrying"};
 static const struct wording raise_ttr = {
     .advice = "Raise the TTR of the jobs, or let the workers touch them",
     .command = "workers",
@@ -70,7 +76,11 @@ static void describe_failing(struct cb_buf *out, const struct wire_tube_row *t)
 {
     bool is_looping = t->flow.suspect.role == WIRE_SUSPECT_LOOPS; /* that sentence has the cause */
     const char *cause = is_looping ? NULL : ctl_failure_explain(t->progress.last_cause);
-    if (t->flow.failures >= t->progress.failed_jobs) {
+    if (t->progress.first_failures > 0) {
+        cb_buf_printf(
+            out, " Of the latest jobs, %" PRIu32 " failed their first run and %" PRIu32 " finished",
+            t->progress.first_failures, t->progress.finished);
+    } else if (t->flow.failures >= t->progress.failed_jobs) {
         cb_buf_printf(out, " %" PRIu32 " of the last minute's %" PRIu64 " runs failed",
                       t->flow.failures, cb_max(t->flow.runs, t->flow.failures));
     } else {
@@ -78,6 +88,13 @@ static void describe_failing(struct cb_buf *out, const struct wire_tube_row *t)
                       t->progress.failed_jobs);
     }
     cb_buf_printf(out, "%s%s.", cause != NULL ? "; last time, " : "", cause != NULL ? cause : "");
+}
+
+static void describe_failed(struct cb_buf *out, const struct wire_tube_row *t)
+{
+    uint32_t n = t->progress.unusual_failures;
+    cb_buf_printf(out, " Unusually many jobs have failed for good: %" PRIu32 " in the last %s.", n,
+                  ctl_text_time(cb_max(t->progress.unusual_ms, 1000)).text);
 }
 
 static void describe_expiring(struct cb_buf *out, const struct wire_tube_row *t)
@@ -243,6 +260,9 @@ void ctl_diagnosis_facts(struct cb_buf *out, const struct wire_tube_row *t)
     if (diagnosis_has(&d, SYMPTOM_FAILING)) {
         describe_failing(&text, t);
     }
+    if (diagnosis_has(&d, SYMPTOM_FAILED)) {
+        describe_failed(&text, t);
+    }
     if (diagnosis_has(&d, SYMPTOM_BEHIND)) {
         describe_backlog(&text, t);
     }
@@ -265,6 +285,10 @@ void ctl_diagnosis_facts(struct cb_buf *out, const struct wire_tube_row *t)
         t->buried == 1 && d.wait == TUBE_BLOCKED && t->flow.suspect.state == CB_STATE_BURIED;
     describe_count(&text, is_named ? 0 : t->buried, "buried");
     describe_count(&text, t->retrying, "delayed after a failed attempt");
+    if (t->progress.endless_job != 0) {
+        cb_buf_printf(&text, " Job %" PRIu64 " keeps failing, and no max-attempts limits it.",
+                      t->progress.endless_job);
+    }
     take_sentences(out, &text);
 }
 
@@ -312,9 +336,9 @@ const char *ctl_diagnosis_waits(const struct wire_tube_row *t)
 static enum symptom unnamed_symptom(const struct diagnosis *d)
 {
     static const enum symptom named_by[] = {
-        [TUBE_FAILED] = SYMPTOM_FAILED,      [TUBE_RETRYING] = SYMPTOM_RETRYING,
-        [TUBE_LOOPING] = SYMPTOM_LOOPING,    [TUBE_BLOCKED] = SYMPTOM_BLOCKED,
-        [TUBE_NO_WORKERS] = SYMPTOM_STALLED, [TUBE_BEHIND] = SYMPTOM_NONE,
+        [TUBE_FAILED] = SYMPTOM_FAILED,   [TUBE_LOOPING] = SYMPTOM_LOOPING,
+        [TUBE_BLOCKED] = SYMPTOM_BLOCKED, [TUBE_NO_WORKERS] = SYMPTOM_STALLED,
+        [TUBE_BEHIND] = SYMPTOM_NONE,
     };
     bool is_named = diagnosis_has(d, named_by[d->state]) || d->symptom == SYMPTOM_FULL ||
                     (d->state == TUBE_BEHIND && d->symptom == SYMPTOM_BEHIND);
@@ -342,6 +366,9 @@ static const struct wording *wording_of(const struct wire_tube_row *t)
 {
     const struct diagnosis d = diagnose(t);
     enum symptom symptom = unnamed_symptom(&d);
+    if (symptom == SYMPTOM_FAILED) {
+        return &wordings[TUBE_FAILED];
+    }
     if (symptom == SYMPTOM_STALLED && d.state == TUBE_BEHIND) {
         return &restart_watchers;
     }
@@ -350,6 +377,9 @@ static const struct wording *wording_of(const struct wire_tube_row *t)
     }
     if (symptom == SYMPTOM_FAILING && d.state != TUBE_RETRYING && d.state != TUBE_FAILED) {
         return &find_failures;
+    }
+    if (d.state == TUBE_RETRYING && t->progress.endless_job != 0) {
+        return &limit_attempts;
     }
     if (symptom == SYMPTOM_EXPIRING && d.state != TUBE_NO_WORKERS && d.state != TUBE_HELD) {
         return &stop_expiry;

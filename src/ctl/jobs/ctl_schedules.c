@@ -417,16 +417,26 @@ bool ctl_schedule_has_zone_mismatch(const struct ctl_schedule *s, struct zone_fi
     return calendar_next(&c, from_s) != p->next_s;
 }
 
-uint32_t ctl_schedules_count_blocked(const struct ctl_schedules *all,
-                                     const struct ctl_schedule **first)
+bool ctl_schedule_is_blocked(const struct ctl_schedule *s)
+{
+    return !s->definition.is_paused && s->progress.last_due_s != 0 &&
+           (s->progress.last_event == CB_SCHEDULE_SKIPPED ||
+            s->progress.last_event == CB_SCHEDULE_REFUSED);
+}
+
+bool ctl_schedule_has_failed(const struct ctl_schedule *s)
+{
+    return s->last_job != NULL && s->last_job->failed_job != 0;
+}
+
+uint32_t ctl_schedules_count(const struct ctl_schedules *all,
+                             bool (*matches)(const struct ctl_schedule *s),
+                             const struct ctl_schedule **first)
 {
     uint32_t n = 0;
     for (uint32_t i = all->n; i-- > 0;) {
-        const struct ctl_schedule *s = &all->rows[i];
-        if (!s->definition.is_paused && s->progress.last_due_s != 0 &&
-            (s->progress.last_event == CB_SCHEDULE_SKIPPED ||
-             s->progress.last_event == CB_SCHEDULE_REFUSED)) {
-            *first = s;
+        if (matches(&all->rows[i])) {
+            *first = &all->rows[i];
             n++;
         }
     }
@@ -520,6 +530,9 @@ json_t *ctl_schedule_json_with_progress(const struct ctl_schedule *s, struct zon
                  s->last_job != NULL && s->last_job->state != 0
                      ? ctl_json_text(cb_span_str(s->last_job->tube))
                      : json_null());
+    ctl_json_set(object, "failed_job",
+                 ctl_schedule_has_failed(s) ? json_integer((json_int_t)s->last_job->failed_job)
+                                            : json_null());
     ctl_json_set(object, "counts", counts);
     return object;
 }

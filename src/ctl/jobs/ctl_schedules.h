@@ -97,9 +97,14 @@ enum ctl_schedule_run ctl_schedule_run(struct ctl_leader *l,
 /* The number of due times that are shown. */
 #define CTL_SCHEDULE_NEXT 3
 
-/* Returns the number of schedules whose last due run put no job, and sets `first` if any. */
-uint32_t ctl_schedules_count_blocked(const struct ctl_schedules *all,
-                                     const struct ctl_schedule **first);
+/* Returns true if the schedule is active, and its last due run put no job. */
+bool ctl_schedule_is_blocked(const struct ctl_schedule *s);
+/* Returns true if it is active, and its last job that ended has failed for good. */
+bool ctl_schedule_has_failed(const struct ctl_schedule *s);
+/* Returns the number of schedules that match, and sets `first` if any does. */
+uint32_t ctl_schedules_count(const struct ctl_schedules *all,
+                             bool (*matches)(const struct ctl_schedule *s),
+                             const struct ctl_schedule **first);
 /* Returns the unfinished job because of which a run would be skipped now, or 0 if none is known. */
 uint64_t ctl_schedule_blocker(const struct ctl_schedule *s);
 /* Returns the Unix time of the next run, as if the schedule were not paused. */

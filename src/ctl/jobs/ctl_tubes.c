@@ -172,30 +172,6 @@ const struct wire_tube_row *ctl_tubes_longest_blocked(const struct ctl_tubes *t)
     return longest;
 }
 
-/* A row does not name its dead letters' origins, so this compares the sums. If many tubes have
- * sent a few each, or a framework has put them, only the dead-letter tube shows the trouble. */
-bool ctl_tubes_lists_origins(const struct ctl_tubes *t)
-{
-    uint64_t letters = 0;
-    uint64_t listed = 0;
-    for (const struct wire_tube_row *row = t->rows; row < t->rows + t->n; row++) {
-        letters += row->dead_letters;
-        if (row->failed_elsewhere > 0 && diagnose(row).concern == CONCERN_TROUBLE) {
-            listed += cb_excess(row->failed_elsewhere, row->failed_outside);
-        }
-    }
-    const struct wire_tube_row rest = {.failed_elsewhere = cb_excess(letters, listed)};
-    return diagnose(&rest).concern != CONCERN_TROUBLE;
-}
-
-enum concern ctl_tube_listed_concern(const struct wire_tube_row *t, bool lists_origins)
-{
-    const struct diagnosis d = diagnose(t);
-    bool only_holds_letters =
-        d.symptoms == 1U << SYMPTOM_FAILED && t->buried + t->failed_elsewhere == 0;
-    return lists_origins && only_holds_letters ? CONCERN_NORMAL : d.concern;
-}
-
 struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t)
 {
     struct wire_tube_row total = {.activity.window_ms = CTL_HOUR_MS};

@@ -56,10 +56,6 @@ size_t ctl_tubes_first(const struct ctl_tubes *t,
 const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_span name);
 /* Returns the tube with the group that has been blocked the longest, or NULL. */
 const struct wire_tube_row *ctl_tubes_longest_blocked(const struct ctl_tubes *t);
-/* Returns true if the dead letters are listed as the trouble of the tubes that they came from. */
-bool ctl_tubes_lists_origins(const struct ctl_tubes *t);
-/* Returns the tube's concern for a list of troubles, in which dead letters appear only once. */
-enum concern ctl_tube_listed_concern(const struct wire_tube_row *t, bool lists_origins);
 /* Sums; of the ages the greatest. Runs and failures are scaled to an hour. */
 struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t);
 

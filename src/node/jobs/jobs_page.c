@@ -226,10 +226,12 @@ void jobs_page_of_policies(const struct jsm *machine, struct cb_span ns, struct 
 static void add_last_job(struct wire_schedule_page *page,
                          const struct jsm *machine,
                          struct cb_span ns,
-                         uint64_t id)
+                         const struct jsm_schedule_view *s)
 {
     struct wire_last_job *row = wire_schedule_page_add(page);
     struct jsm_job_view job;
+    uint64_t id = s->progress.last_job;
+    row->failed_job = jsm_schedule_failed_job(s);
     if (id == 0 || !jsm_read_job(machine, id, &job)) {
         return;
     }
@@ -270,7 +272,7 @@ void jobs_page_of_schedules(const struct jsm *machine,
         definition.tube = cb_namespace_strip(ns, definition.tube);
         cb_schedule_put(&rows, &definition);
         cb_schedule_progress_put(&rows, &s->progress);
-        add_last_job(&page, machine, ns, s->progress.last_job);
+        add_last_job(&page, machine, ns, s);
     }
     page.schedules = cb_buf_span(&rows);
     wire_schedule_page_encode(&page, out);

@@ -29,6 +29,10 @@ const struct jsm_schedule_view *jsm_read_schedule(const struct jsm *m, uint32_t 
 uint32_t jsm_schedule_seek(const struct jsm *m, struct cb_span name);
 /* Returns true if the cluster and the tube have space for the schedule's job. */
 bool jsm_schedule_fits(const struct jsm *m, const struct jsm_schedule_view *s);
+/* Returns the job that ended last if it has failed for good, and since then no later job was
+ * deleted and no operator has acted on it. Returns 0 otherwise, and for a paused schedule. This is
+ * not stored, so after a restart it considers only the last job. */
+uint64_t jsm_schedule_failed_job(const struct jsm_schedule_view *s);
 
 /* Adds a list to a machine of jsm_seed.h. The schedules start when a leader serves. Returns false
  * if the list is invalid or exceeds a limit. */

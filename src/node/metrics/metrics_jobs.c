@@ -240,6 +240,29 @@ static void write_troubles(struct cb_buf *out, const struct metrics_tubes *t)
                      t->others.stuck);
 }
 
+static void write_warnings(struct cb_buf *out, const struct metrics_tubes *t)
+{
+    const char *name = "coolbeans_tube_warning";
+    metrics_gauge(out, name,
+                  "1 for each reason for which 'coolbeans doctor --tubes' warns of a tube; "
+                  "otherwise absent.");
+    for (const struct metrics_tube *v = t->named; v < t->named + t->n; v++) {
+        for (enum alarm a = ALARM_NONE + 1; a < ALARM_END; a++) {
+            if ((v->diagnosis.alarms >> a & 1) != 0) {
+                const struct metrics_label labels[] = {{"tube", v->view.name},
+                                                       {"reason", cb_span_str(alarm_names[a])}};
+                metrics_sample(out, name, labels, 2, 1);
+            }
+        }
+    }
+    name = "coolbeans_other_tubes_warnings";
+    metrics_gauge(out, name, "Tubes with such a warning that have no series of their own.");
+    for (enum alarm a = ALARM_NONE + 1; a < ALARM_END; a++) {
+        const struct metrics_label reason = {"reason", cb_span_str(alarm_names[a])};
+        metrics_sample(out, name, &reason, 1, t->others.alarms[a]);
+    }
+}
+
 static void write_commands(struct cb_buf *out, const struct jsm_view *v)
 {
     static const char *const keys[] = {
@@ -316,6 +339,7 @@ void metrics_jobs(const struct jsm *m,
     write_groups(out, t);
     write_failures(out, t, m);
     write_troubles(out, t);
+    write_warnings(out, t);
     cb_free(t);
     metrics_policies(m, out);
     metrics_limits(m, out);

@@ -5,10 +5,25 @@
 
 #define EVENTS "coolbeans_schedule_events_total"
 #define BEHIND "coolbeans_schedule_behind"
+#define FAILED "coolbeans_schedule_failed"
 
 static struct metrics_label event_label(enum cb_schedule_event event)
 {
     return (struct metrics_label){"event", cb_span_str(cb_schedule_event_names[event])};
+}
+
+static void write_failed(const struct jsm *m, struct cb_buf *out)
+{
+    metrics_gauge(out, FAILED,
+                  "1 for an active schedule whose last ended job has failed for good.");
+    for (uint32_t i = 0, n = 0; i < jsm_read_schedules(m)->n && n < METRICS_SCHEDULES_MAX; i++) {
+        const struct jsm_schedule_view *s = jsm_read_schedule(m, i);
+        if (jsm_schedule_failed_job(s) != 0) {
+            metrics_sample(out, FAILED, &(struct metrics_label){"schedule", s->definition.name}, 1,
+                           1);
+            n++;
+        }
+    }
 }
 
 void metrics_schedules(const struct jsm *m, bool lacks_time, struct cb_buf *out)
@@ -33,4 +48,5 @@ void metrics_schedules(const struct jsm *m, bool lacks_time, struct cb_buf *out)
             n++;
         }
     }
+    write_failed(m, out);
 }

@@ -87,6 +87,16 @@ static uint64_t size_of(const struct jsm_tube_view *v)
     return v->ready + v->reserved + v->delayed + v->buried;
 }
 
+/* `by` wraps around to subtract. */
+static void count_trouble(struct metrics_tubes *out, const struct diagnosis *d, uint64_t by)
+{
+    out->others.in_trouble += d->concern == CONCERN_TROUBLE ? by : 0;
+    out->others.stuck += d->alarm != ALARM_NONE ? by : 0;
+    for (enum alarm a = ALARM_NONE + 1; a < ALARM_END; a++) {
+        out->others.alarms[a] += (d->alarms >> a & 1) * by;
+    }
+}
+
 /* Counts a tube in trouble among the others, until it is named. */
 static struct candidate judge(struct choice *c, struct wire_tube_row *row, uint32_t place)
 {
@@ -94,8 +104,7 @@ static struct candidate judge(struct choice *c, struct wire_tube_row *row, uint3
     const struct candidate tube = {.name = row->name, .place = place, .diagnosis = diagnose(row)};
     if (tube.diagnosis.concern == CONCERN_TROUBLE) {
         uint64_t is_stuck = tube.diagnosis.alarm != ALARM_NONE;
-        c->out->others.in_trouble++;
-        c->out->others.stuck += is_stuck;
+        count_trouble(c->out, &tube.diagnosis, 1);
         offer(&c->troubled, tube, is_stuck << 63 | (row->ready + row->buried));
     }
     return tube;
@@ -174,8 +183,7 @@ static void name_best(const struct choice *c, struct ranking *r, bool *is_named)
         struct metrics_tube *t = &out->named[out->n++];
         t->view.name = tube->name;
         t->diagnosis = tube->diagnosis;
-        out->others.in_trouble -= tube->diagnosis.concern == CONCERN_TROUBLE;
-        out->others.stuck -= tube->diagnosis.alarm != ALARM_NONE;
+        count_trouble(out, &tube->diagnosis, -UINT64_C(1));
         if (tube->place != NO_PLACE) {
             is_named[tube->place] = true;
             read_tube(c, tube->place, t);

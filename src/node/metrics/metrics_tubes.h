@@ -31,7 +31,7 @@ struct metrics_tubes {
         uint64_t count, jobs[METRICS_STATES];
         uint64_t age_ns;     /* of the oldest ready job */
         uint64_t blocked_ns; /* the longest that a group is blocked */
-        uint64_t in_trouble, stuck;
+        uint64_t in_trouble, stuck, alarms[ALARM_END];
     } others;
     uint64_t failed, retrying; /* jobs in all tubes */
 };

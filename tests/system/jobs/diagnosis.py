@@ -157,7 +157,7 @@ def dead_letters(t):
 def retries(t):
     fill(t.client, [t.name], 210)
     t.handle = lambda job: t.worker.release(job, delay=3600)
-    yield "retrying", "trouble", ""
+    yield "retrying", "trouble", "first run"
     t.handle = t.succeed
     until("the last kick", 60, lambda: t.client.kick(9999) == 0, every=1)
 
@@ -203,13 +203,12 @@ def incidents(options):
 
         troubles = sorted(name for name in wanted if wanted[name][1] == "trouble")
         equal(sorted(page.texts("#troubles p a")), troubles, "the tubes that need attention")
-        troubles = sorted(["dead_letters-2", *troubles])
-        equal(page.texts("#tube-rows a"), troubles + sorted(set(wanted) - set(troubles)), "the order of the rows")
+        equal(page.texts("#tube-rows a"), troubles + sorted({"dead_letters-2", *wanted} - set(troubles)), "the order of the rows")
         cron = manual.block("docs/operations/monitoring.md#without-prometheus").text
         for words, severity in (["doctor"], "note"), (cron.split("$(coolbeans ")[1].split(" 2>")[0].split(), "warning"):
             found = tool.json(*words, code=1 if severity == "warning" else None)["findings"]
             equal({f["subject"]: f["severity"] for f in found if f["subject"] in tubes},
-                  {"full_tube": severity, "poison_job": severity}, f"the findings of {words}")
+                  dict.fromkeys(["full_tube", "poison_job", "dead_letters"], severity), f"the findings of {words}")
         for name in "rate", "blocked_group", "closed_gate", "mistyped_tube", "urgent_jobs":
             job = tool.json("jobs", name, "--state=ready", "--limit=20")["jobs"][-1]
             check(wanted[name][2] in tool.json("show", job["id"])["wait_reason"], f"show lacks the cause of {name}")
@@ -221,7 +220,7 @@ def incidents(options):
         for name, tube in tubes.items():
             next(steps[name], None)
             tube.puts, tube.takes, tube.handle = 1, 200, tube.succeed
-        await_all("no cause is left", dict.fromkeys([*wanted, *troubles]), tool, page, began)
+        await_all("no cause is left", dict.fromkeys([*wanted, "dead_letters-2"]), tool, page, began)
         equal(page.get_log("browser"), [], "the browser's console")
     manual.check_all_run()
 

@@ -90,6 +90,44 @@ def a_blocked_schedule(options):
             page.sees("#blocked-schedules", "report")
 
 
+def warnings_of(tool):
+    return [f["check"] for f in tool.json("doctor", "--tubes", code=None)["findings"]
+            if f["check"].startswith(("tube_", "schedule_")) and f["severity"] == "warning"]
+
+
+def new_failures(options):
+    with Cluster(options, "failures", nodes=1, http=True) as c, c.client() as client:
+        tool = c.tool.using(c.via_proxy)
+        gauge = 'coolbeans_tube_warning{tube="mail",reason="failed"}'
+        tool("policy", "set", "mail", "max-attempts=1", "dead-letter=failed")
+        client.use("mail")
+        for _ in range(5):
+            equal(warnings_of(tool), [], "the warnings after a few failures")
+            client.release(client.reserve_job(client.put(b"x"))[0], delay=1)
+        client.use("default")  # the tube ends, and only its dead letters are left
+        equal(warnings_of(tool), ["tube_failed"], "the warnings")
+        check(gauge in c.samples(c.leader()), "the gauge is missing")
+        tool("redrive", "mail", "--failed")
+        equal(warnings_of(tool), [], "the warnings after a redrive")
+        check(gauge not in c.samples(c.leader()), "the gauge has stayed")
+
+
+def a_failed_schedule(options):
+    with Cluster(options, "dump", nodes=1, http=True) as c, c.client() as client, Browser() as page:
+        tool = c.tool.using(c.via_proxy)
+        tool("schedule", "set", "dump", "--every", "9h", "--tube", "dumps", "x")
+        failed, later = (tool.json("schedule", "run", "dump")["id"] for _ in range(2))
+        client.bury(client.reserve_job(failed)[0])
+        equal(tool.json("schedule", "show", "dump")["failed_job"], failed, "the failed job")
+        equal(warnings_of(tool), ["schedule_failed"], "the warnings")
+        check('coolbeans_schedule_failed{schedule="dump"}' in c.samples(c.leader()), "the gauge is missing")
+        with tool.dashboard() as url:
+            page.get(url)
+            page.sees("#failed-schedules", "dump")
+        client.delete(client.reserve_job(later)[0])
+        equal(warnings_of(tool), [], "the warnings after a good run")
+
+
 @testing.long
 def hung_commands(options):
     with (Cluster(options, "hung", http=True) as c, c.client() as client,
@@ -124,4 +162,5 @@ def hung_commands(options):
 
 
 if __name__ == "__main__":
-    testing.main([a_broken_worker, many_troubles_on_a_phone, a_blocked_schedule, hung_commands])
+    testing.main([a_broken_worker, many_troubles_on_a_phone, a_blocked_schedule, new_failures, a_failed_schedule,
+                  hung_commands])

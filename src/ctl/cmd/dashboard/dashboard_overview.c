@@ -138,6 +138,17 @@ static json_t *total_json(const struct ctl_tubes *tubes)
     return total;
 }
 
+static struct dashboard_schedules count_schedules(const struct ctl_schedules *all,
+                                                  bool (*matches)(const struct ctl_schedule *s))
+{
+    const struct ctl_schedule *first = NULL;
+    struct dashboard_schedules found = {.n = ctl_schedules_count(all, matches, &first)};
+    if (first != NULL) {
+        (void)snprintf(found.first, sizeof(found.first), "%.*s", CTL_TEXT(first->definition.name));
+    }
+    return found;
+}
+
 /* Schedules come with their bodies, so they are read less often than the tubes. */
 static void read_schedules(struct dashboard_overview *o)
 {
@@ -145,13 +156,11 @@ static void read_schedules(struct dashboard_overview *o)
         return;
     }
     struct ctl_schedules all = {0};
-    const struct ctl_schedule *first = NULL;
-    bool ok = ctl_schedules_read(o->queue->leader, "", 0, &all);
-    o->n_blocked_schedules = ok ? ctl_schedules_count_blocked(&all, &first) : 0;
-    if (first != NULL) {
-        (void)snprintf(o->blocked_schedule, sizeof(o->blocked_schedule), "%.*s",
-                       CTL_TEXT(first->definition.name));
+    if (!ctl_schedules_read(o->queue->leader, "", 0, &all)) {
+        ctl_schedules_fini(&all);
     }
+    o->blocked_schedules = count_schedules(&all, ctl_schedule_is_blocked);
+    o->failed_schedules = count_schedules(&all, ctl_schedule_has_failed);
     o->schedules_due_ns = now_ns() + REUSE_MAX_NS;
     cb_buf_clear(o->queue->error);
     ctl_schedules_fini(&all);
@@ -254,16 +263,16 @@ static bool is_listed(const struct wire_tube_row *t, const void *filter)
                         cb_span_str(CB_ERRORS_TUBE)));
 }
 
-static bool is_of_concern(const struct wire_tube_row *t, const void *lists_origins)
+static bool is_of_concern(const struct wire_tube_row *t, CB_UNUSED const void *unused)
 {
-    return ctl_tube_listed_concern(t, *(const bool *)lists_origins) != CONCERN_NORMAL;
+    return diagnose(t).concern != CONCERN_NORMAL;
 }
 
-static size_t count_troubles(const struct ctl_tubes *tubes, bool lists_origins)
+static size_t count_troubles(const struct ctl_tubes *tubes)
 {
     size_t n = 0;
     for (size_t i = 0; i < tubes->n; i++) {
-        n += ctl_tube_listed_concern(&tubes->rows[i], lists_origins) == CONCERN_TROUBLE;
+        n += diagnose(&tubes->rows[i]).concern == CONCERN_TROUBLE;
     }
     return n;
 }
@@ -275,6 +284,14 @@ static json_t *rows_json(const struct wire_tube_row *const *rows, size_t n)
         json_array_append_new(list, tube_json(rows[i]));
     }
     return list;
+}
+
+static void set_schedules(json_t *answer, const char *key, const struct dashboard_schedules *s)
+{
+    if (s->n > 0) {
+        ctl_json_set(answer, key,
+                     json_pack("{s:s,s:I}", "first", s->first, "count", (json_int_t)s->n));
+    }
 }
 
 json_t *dashboard_overview_json(struct dashboard_overview *o,
@@ -293,17 +310,13 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
     ctl_json_set(answer, "chosen", chosen != NULL ? tube_json(chosen) : json_null());
     ctl_json_set(answer, "tracks_failures", json_boolean(o->tubes.tracks_failures));
     ctl_json_set_number(answer, "read_ms", o->read_ns / CB_NS_PER_MS);
-    if (o->n_blocked_schedules > 0) {
-        ctl_json_set(answer, "blocked_schedules",
-                     json_pack("{s:s,s:I}", "first", o->blocked_schedule, "count",
-                               (json_int_t)o->n_blocked_schedules));
-    }
-    const bool lists_origins = ctl_tubes_lists_origins(&o->tubes);
-    size_t n = ctl_tubes_first(&o->tubes, CTL_BY_CONCERN, is_of_concern, &lists_origins, rows,
-                               CONCERNS_SHOWN);
+    set_schedules(answer, "blocked_schedules", &o->blocked_schedules);
+    set_schedules(answer, "failed_schedules", &o->failed_schedules);
+    size_t n =
+        ctl_tubes_first(&o->tubes, CTL_BY_CONCERN, is_of_concern, NULL, rows, CONCERNS_SHOWN);
     ctl_json_set(answer, "concerns", rows_json(rows, cb_min(n, CONCERNS_SHOWN)));
     ctl_json_set_number(answer, "more_concerns", cb_excess(n, CONCERNS_SHOWN));
-    size_t troubles = n > CONCERNS_SHOWN ? count_troubles(&o->tubes, lists_origins) : 0;
+    size_t troubles = n > CONCERNS_SHOWN ? count_troubles(&o->tubes) : 0;
     ctl_json_set_number(answer, "more_troubles", cb_excess(troubles, CONCERNS_SHOWN));
     n = ctl_tubes_first(&o->tubes,
                         query->order == CTL_BY_FAILED ? CTL_BY_FAILED_ANYWHERE : query->order,

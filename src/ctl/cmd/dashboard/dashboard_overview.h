@@ -11,13 +11,17 @@
 #include "ctl/cmd/dashboard/dashboard_history.h"
 #include "ctl/jobs/ctl_queue.h"
 
+struct dashboard_schedules {
+    uint32_t n;
+    char first[CB_TUBE_NAME_MAX + 1];
+};
+
 /* The caller zeroes it, and sets the first two members. */
 struct dashboard_overview {
     struct ctl_queue *queue;
     bool is_shared; /* otherwise each request reads the cluster, and there is no history */
     uint64_t schedules_due_ns;
-    uint32_t n_blocked_schedules;
-    char blocked_schedule[CB_TUBE_NAME_MAX + 1]; /* the first of them */
+    struct dashboard_schedules blocked_schedules, failed_schedules;
     uint64_t expiry_due_ns;
     struct ctl_expiry expiry; /* of all members */
     struct ctl_tubes tubes;

@@ -20,12 +20,13 @@ function drawWelcome({ total, cluster, namespace }) {
   fill($("welcome"), { address: proxy || "your proxy", command: `coolbeans put emails hello${flags}` });
 }
 
-function drawSchedules({ blocked_schedules: blocked }) {
-  $("blocked-schedules").hidden = !blocked;
-  if (!blocked) return;
-  const others = blocked.count > 1 ? `, nor did ${count(blocked.count - 1, "other schedule")}` : "";
-  fill($("blocked-schedules"), { text: `The schedule ${blocked.first} put no job when it was last due${others}.` });
+function drawSchedules(line, found, describe) {
+  line.hidden = !found;
+  if (found) fill(line, { text: describe(found.first, found.count > 1 && count(found.count - 1, "other schedule")) });
 }
+
+const blocked = (name, others) => `The schedule ${name} put no job when it was last due${others ? `, nor did ${others}` : ""}.`;
+const failed = (name, others) => `A job of the schedule ${name} has failed for good${others ? `, as have those of ${others}` : ""}.`;
 
 export default {
   id: "attention",
@@ -40,7 +41,8 @@ export default {
     const notices = overview.more_concerns - troubles;
     setText($("more-troubles"), troubles ? `And ${count(troubles, "more tube")} in trouble; see the table below.` : "");
     setText($("attention-note"), notices ? `Jobs wait in ${count(notices, "more tube")}.` : "");
-    drawSchedules(overview);
+    drawSchedules($("failed-schedules"), overview.failed_schedules, failed);
+    drawSchedules($("blocked-schedules"), overview.blocked_schedules, blocked);
     drawWelcome(overview);
   },
 };

@@ -40,7 +40,8 @@ static enum cli_exit run_doctor(struct cli *cli)
 
 static const struct cb_option doctor_flags[] = {
     {CLI_OPTION(doctor_options, tubes, "tubes", FLAG, NULL),
-     .help = "warn of a tube that is full or looping, or whose work has stopped for 15 minutes"},
+     .help = "warn of tubes and schedules that need attention, as when work has stopped or jobs "
+             "have failed"},
     /* It was unambiguous up to 0.6.0. */
     {CLI_OPTION(doctor_options, timeout_ns, "t", DURATION, "TIME"), CLI_TIMEOUT_RANGE},
 };

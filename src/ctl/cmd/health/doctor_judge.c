@@ -311,11 +311,26 @@ static void judge_tubes(struct visit v, enum alarm alarm, const struct doctor_ch
 static void judge_schedules(const struct visit *v)
 {
     const struct ctl_schedule *s = NULL;
-    uint32_t n = ctl_schedules_count_blocked(&v->facts->schedules, &s);
+    uint32_t n = ctl_schedules_count(&v->facts->schedules, ctl_schedule_is_blocked, &s);
     if (n > 0) {
         found(v, &check_schedule_blocked,
               "the last run of the schedule %.*s was %s; such schedules: %" PRIu32,
               CTL_TEXT(s->definition.name), cb_schedule_event_names[s->progress.last_event], n);
+    }
+}
+
+static void judge_failed_schedules(struct visit v)
+{
+    const struct ctl_schedules *all = &v.facts->schedules;
+    v.least = v.facts->warns_of_tubes ? DOCTOR_WARNING : DOCTOR_NOTE;
+    for (uint32_t i = 0, n = 0; i < all->n && n < TUBE_FINDINGS_MAX; i++) {
+        const struct ctl_schedule *s = &all->rows[i];
+        if (ctl_schedule_has_failed(s)) {
+            found(&v, &check_schedule_failed,
+                  "job %" PRIu64 " of the schedule %.*s has failed for good",
+                  s->last_job->failed_job, CTL_TEXT(s->definition.name));
+            n++;
+        }
     }
 }
 
@@ -621,10 +636,12 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
         judge_blocked_groups(&v);
         judge_missing_groups(&v);
         judge_schedules(&v);
+        judge_failed_schedules(v);
         judge_tubes(v, ALARM_FULL, &check_tube_full);
         judge_tubes(v, ALARM_LOOPING, &check_tube_looping);
         judge_tubes(v, ALARM_NO_WORKERS, &check_tube_without_workers);
         judge_tubes(v, ALARM_STOPPED, &check_tube_stopped);
+        judge_tubes(v, ALARM_FAILED, &check_tube_failed);
         if (f->warns_of_tubes && !f->tubes.tracks_flow) {
             found(&v, &check_tubes_unchecked, "the leader did not report the state of the tubes");
         }

@@ -68,10 +68,8 @@ static void print_proxy(FILE *out, const struct wire_proxy *p)
 static size_t print_tubes(FILE *out, const struct ctl_tubes *tubes)
 {
     size_t n = 0;
-    bool lists_origins = ctl_tubes_lists_origins(tubes);
     for (size_t i = 0; i < tubes->n; i++) {
-        if (ctl_tube_listed_concern(&tubes->rows[i], lists_origins) == CONCERN_TROUBLE &&
-            n++ < TUBES_LISTED) {
+        if (diagnose(&tubes->rows[i]).concern == CONCERN_TROUBLE && n++ < TUBES_LISTED) {
             struct cb_buf label = CB_BUF_NULL;
             ctl_diagnosis_label(&label, &tubes->rows[i]);
             fprintf(out, "tube %.*s: %.*s\n", CTL_TEXT(tubes->rows[i].name),

@@ -45,10 +45,8 @@ static void explain_tube(struct cb_buf *out, const struct wire_tube_row *t, size
 static void explain_trouble(struct cb_buf *out, const struct ctl_tubes *t, size_t width)
 {
     size_t n = 0;
-    bool lists_origins = ctl_tubes_lists_origins(t);
     for (size_t i = 0; i < t->n; i++) {
-        if (ctl_tube_listed_concern(&t->rows[i], lists_origins) == CONCERN_TROUBLE &&
-            n++ < TUBES_EXPLAINED) {
+        if (diagnose(&t->rows[i]).concern == CONCERN_TROUBLE && n++ < TUBES_EXPLAINED) {
             explain_tube(out, &t->rows[i], width);
         }
     }

@@ -126,11 +126,11 @@ void jsm_progress_job_finishes(struct jsm_progress *p, uint64_t now_ns, bool end
 }
 
 /* Retries do not extend the series, or one bad job would look like a failing tube. */
-void jsm_progress_run_fails(const struct jsm_job *j, uint32_t cause, uint32_t minute_failures)
+void jsm_progress_run_fails(const struct jsm_job *j, uint32_t cause, bool is_failing)
 {
     struct jsm_progress *p = &j->tube->activity->progress;
     uint32_t now_s = now_s_of(j->tube);
-    if (cb_max(minute_failures, current_count(&p->failures, now_s)) < JSM_MANY_JOBS) {
+    if (!is_failing && current_count(&p->failures, now_s) < JSM_MANY_JOBS) {
         p->failing_s = now_s;
     }
     if (jsm_runs_of(j) == 1) {

@@ -7,12 +7,14 @@
 
 /* ---- the table ---- */
 
-static struct jsm_schedule *create(struct jsm *m, uint64_t id, struct cb_span bytes)
+static struct jsm_schedule *
+create(struct jsm *m, uint64_t id, struct cb_span bytes, const struct jsm_schedule *old)
 {
     struct jsm_schedule *s = cb_account_calloc(&m->memory.jobs, sizeof(*s) + bytes.len);
     struct cb_span copy = cb_span(memcpy(s->bytes, bytes.ptr, bytes.len), bytes.len);
     jsm_stored_init(&s->stored, JSM_RECORD_SCHEDULE);
     s->id = id;
+    s->outcome = jsm_schedule_outcome_hold(m, old != NULL ? old->outcome : NULL);
     s->view.bytes = cb_schedule_take(&copy, &s->view.definition);
     s->view.job_len = cb_schedule_body_len(s->view.definition.body);
     m->schedules->bytes += bytes.len;
@@ -22,6 +24,7 @@ static struct jsm_schedule *create(struct jsm *m, uint64_t id, struct cb_span by
 static void destroy(struct jsm *m, struct jsm_schedule *s)
 {
     m->schedules->bytes -= s->view.bytes.len;
+    jsm_schedule_outcome_drop(m, s->outcome);
     cb_account_free(&m->memory.jobs, s, sizeof(*s) + s->view.bytes.len);
 }
 
@@ -29,6 +32,7 @@ void jsm_schedules_init(struct jsm *m)
 {
     m->schedules = cb_account_calloc(&m->memory.jobs, sizeof(*m->schedules));
     jsm_stored_init(&m->schedules->stored, JSM_RECORD_SCHEDULES);
+    cb_map_init_charged(&m->schedules->outcome_by_job, &m->memory.jobs);
 }
 
 void jsm_schedules_fini(struct jsm *m)
@@ -38,6 +42,7 @@ void jsm_schedules_fini(struct jsm *m)
         destroy(m, t->all[i]);
     }
     cb_account_free(&m->memory.jobs, t->all, t->cap * SLOT_SIZE);
+    cb_map_fini(&t->outcome_by_job);
     cb_account_free(&m->memory.jobs, t, sizeof(*t));
 }
 
@@ -116,7 +121,7 @@ static void restart(struct jsm *m, struct jsm_schedule *s, bool was_running)
 static struct jsm_schedule *
 define(struct jsm *m, struct cb_span bytes, const struct jsm_schedule *old)
 {
-    struct jsm_schedule *s = create(m, m->schedules->last_revision + 1, bytes);
+    struct jsm_schedule *s = create(m, m->schedules->last_revision + 1, bytes, old);
     if (old != NULL) {
         s->view.progress = old->view.progress;
     }
@@ -212,9 +217,11 @@ put(struct jsm *m, struct jsm_schedule_view *s, const struct cb_schedule_step *s
     cb_schedule_expand(&body, d->body, step);
     const struct cb_command job = {
         .tube = d->tube, .pri = d->pri, .ttr = d->ttr, .body = cb_buf_span(&body)};
+    uint64_t earlier_job = s->progress.last_job;
     m->listener->schedule = d->name;
     s->progress.last_job = jsm_put_without_client(m, &job, JSM_PUT_BY_CLUSTER, 0);
     m->listener->schedule = CB_SPAN_NULL;
+    jsm_schedule_follow(m, CB_CONTAINER(s, struct jsm_schedule, view), earlier_job);
     cb_buf_fini(&body);
     return CB_SCHEDULE_RUN;
 }
@@ -362,7 +369,7 @@ static bool load_schedule(struct jsm_load *l)
         cb_schedule_list_level(bytes) > l->m->level) {
         return false;
     }
-    struct jsm_schedule *s = create(l->m, l->a, bytes);
+    struct jsm_schedule *s = create(l->m, l->a, bytes, NULL);
     bool is_new = find(l->m, s->view.definition.name) == NULL;
     uint32_t i = jsm_schedule_seek(l->m, s->view.definition.name);
     memmove(t->all + i + 1, t->all + i, (t->view.n++ - i) * SLOT_SIZE);
@@ -379,7 +386,10 @@ const struct jsm_record_type jsm_schedule_record = {.key = schedule_key,
                                                     .encode = encode_schedule,
                                                     .load = load_schedule};
 
-bool jsm_schedules_load_done(const struct jsm *m)
+bool jsm_schedules_load_done(struct jsm *m)
 {
+    for (uint32_t i = 0; i < m->schedules->view.n; i++) {
+        jsm_schedule_follow(m, m->schedules->all[i], 0);
+    }
     return m->schedules->view.n == m->schedules->cap;
 }

@@ -1,7 +1,9 @@
 /* Proves on generated applications that incidents become trouble in time, that sound workloads do
  * not, and that one more tenant hides nothing. The generator alone decides what is an incident.
  *
- * usage: test_workloads [FIRST [COUNT]], or SEED=N to print the looks at one seed */
+ * A second test scores a harder mix, with odd applications, partial incidents and restarts.
+ *
+ * usage: test_workloads [FIRST [COUNT [TESTS]]], or SEED=N to print the looks at one seed */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,11 +19,13 @@
 #include "common/base/cb_math.h"
 #include "common/diagnosis/diagnosis.h"
 #include "unit/common/diagnosis/released.h"
+#include "unit/common/diagnosis/score.h"
 #include "unit/common/diagnosis/world.h"
 
 #define SOUND_LOOKS 400
 #define LOOK_MIN_S 3.0 /* the page's interval is similar */
 #define LOOKS_IN_ALLOWED_TIME 200
+#define SCORED_SEEDS 3000 /* from which the goals hold without a margin */
 
 static uint64_t first_seed = 1;
 static uint64_t n_seeds = 30;
@@ -56,6 +60,8 @@ static void print_look(double time, const struct wire_tube_row *t)
 /* Returns the symptoms that 0.7.0 did not take for trouble. */
 static unsigned judge_sound_look(struct wire_tube_row t)
 {
+    /* 0.7.0 has no such measure, and chance can exceed it. The second test limits how often. */
+    t.progress.unusual_failures = 0;
     const struct diagnosis d = diagnose(&t);
     const struct released_verdict old = released_diagnose(&t);
     /* 0.7.0 takes a large batch for trouble, unless a group is closed. That must no longer
@@ -88,7 +94,7 @@ static void play_sound_part(struct world *w, const struct workload *load)
             symptoms |= judge_sound_look(t);
         }
         const struct wire_tube_row dead = world_look(w, DEAD);
-        assert_int_equal(diagnose(&dead).symptoms & ~(1U << SYMPTOM_FAILED), 0);
+        assert_int_equal(diagnose(&dead).symptoms, 0);
     }
     world_run(w, load->sound_time);
     if (total.new_troubles > troubles || total.new_warnings > warnings) {
@@ -224,6 +230,38 @@ static void the_diagnosis_agrees_with_the_model(CB_UNUSED void **unused)
     assert_int_equal(total.hidden, 0);
 }
 
+/* Returns the percent by which chance can move a score of few seeds from the goal. */
+static double margin(double goal, double played)
+{
+    return n_seeds >= SCORED_SEEDS ? 0 : 3 * sqrt(goal * (100 - goal) / played);
+}
+
+static void expect_at_least(double count, double played, double goal)
+{
+    assert_true(played == 0 || 100 * count / played >= goal - margin(goal, played));
+}
+
+static void the_scores_reach_their_goals(CB_UNUSED void **unused)
+{
+    static const struct {
+        double trouble, warning, red, ever_warned;
+    } goals[COLUMNS] = {{62, 45, 8, 6}};
+    struct scores all[COLUMNS] = {0};
+    for (uint64_t seed = first_seed; seed < first_seed + n_seeds; seed++) {
+        score_play(all, seed, is_verbose);
+    }
+    score_print(all);
+    for (enum column c = 0; c < COLUMNS; c++) {
+        const struct incident_score *found = &all[c].incidents[ALL_INCIDENTS];
+        const struct noise_score *noise = &all[c].noise[SHAPES];
+        expect_at_least(found->trouble_in_5_min, found->played, goals[c].trouble);
+        expect_at_least(found->warning_in_20_min, found->played, goals[c].warning);
+        expect_at_least(noise->played - noise->red_looks, noise->played, 100 - goals[c].red);
+        expect_at_least(noise->played - noise->ever_warned, noise->played,
+                        100 - goals[c].ever_warned);
+    }
+}
+
 int main(int argc, char **argv)
 {
     const char *seed = getenv("SEED");
@@ -235,6 +273,10 @@ int main(int argc, char **argv)
         n_seeds = 1;
         is_verbose = true;
     }
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_diagnosis_agrees_with_the_model)};
+    if (argc > 3) {
+        cmocka_set_test_filter(argv[3]);
+    }
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_diagnosis_agrees_with_the_model),
+                                       cmocka_unit_test(the_scores_reach_their_goals)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -80,10 +80,14 @@ static void the_first_rule_that_matches_is_the_state(CB_UNUSED void **unused)
         {IS(BEHIND, NOTICE), {OPEN(1), .flow.is_worker_active = true}},
         {IS(BEHIND, TROUBLE),
          {OLD(1), .open_ms = DIAGNOSIS_LONG_WAIT_MS, .flow.is_worker_active = true}},
-        {IS(FAILED, TROUBLE), {OPEN(10), .dead_letters = 10}},
-        {IS(FAILED, TROUBLE), {OLD(1), .throttle = CB_THROTTLE_RATE, .failed_elsewhere = 10}},
+        {IS(FAILED, NOTICE), {OPEN(10), .dead_letters = 10}},
+        {IS(FAILED, TROUBLE),
+         {OLD(1), .throttle = CB_THROTTLE_RATE, .progress.unusual_failures = 5}},
+        {IS(PAUSED, TROUBLE), {.pause_left_ms = 1, .progress.unusual_failures = 5}},
         {IS(FAILED, NOTICE), {.buried = 1}},
         {IS(RETRYING, TROUBLE), {.retrying = 99, .buried = 1, RUNS(999, 0), .flow.failures = 990}},
+        {IS(RETRYING, NOTICE),
+         {.retrying = 99, RUNS(999, 0), .flow.failures = 990, .progress.counts_jobs = true}},
         {IS(RETRYING, NORMAL), {.retrying = 99, RUNS(999, 0)}},
         {IS(RETRYING, NORMAL), {.retrying = 99, .activity.runs = 999}},
     };
@@ -350,14 +354,14 @@ static void a_short_closure_does_not_hide_a_starved_group(CB_UNUSED void **unuse
     jsm_script_destroy(s);
 }
 
-static void a_bury_shows_a_failing_tube_only_if_no_job_finishes(CB_UNUSED void **unused)
+static void a_bury_or_a_delay_shows_a_failing_tube_only_if_no_job_finishes(CB_UNUSED void **unused)
 {
     const struct {
         const char *command, *arguments;
         bool others_finish, is_failing;
     } cases[] = {
-        {"release", "9 600", true, true}, {"bury", "9", true, false},
-        {"release", "9 0", true, true},   {"release", "9 600", false, true},
+        {"release", "9 600", true, false}, {"bury", "9", true, false},
+        {"release", "9 0", true, true},    {"release", "9 600", false, true},
         {"bury", "9", false, true},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -434,30 +438,172 @@ static void expiry_is_trouble_only_in_the_tube_that_has_lost_the_jobs(CB_UNUSED 
     jsm_script_destroy(s);
 }
 
-static void dead_letters_are_listed_once(CB_UNUSED void **unused)
+/* ---- failures as a flow ---- */
+
+/* Runs a job a second. Each `nth` of them ends with the command, and the others finish. */
+static void
+run_jobs(struct jsm_script *s, unsigned n, unsigned nth, const char *command, const char *arguments)
 {
-    struct wire_tube_row rows[] = {
-        {.ready = 15, .dead_letters = 15}, {.failed_elsewhere = 12}, {.failed_elsewhere = 3}};
-    const struct ctl_tubes tubes = {.rows = rows, .n = 3};
-    assert_int_equal(ctl_tube_listed_concern(&rows[0], ctl_tubes_lists_origins(&tubes)),
-                     CONCERN_NORMAL);
-    assert_int_equal(ctl_tube_listed_concern(&rows[1], true), CONCERN_TROUBLE);
-    rows[1].failed_elsewhere = 8;
-    rows[2].failed_elsewhere = 7;
-    assert_int_equal(ctl_tube_listed_concern(&rows[0], ctl_tubes_lists_origins(&tubes)),
-                     CONCERN_TROUBLE);
+    for (unsigned i = 1; i <= n; i++) {
+        bool is_odd = nth != 0 && i % nth == 0;
+        run_job(s, is_odd ? command : "delete", is_odd ? arguments : "");
+    }
+}
+
+static void delayed_releases_are_failures_where_they_were_rare(CB_UNUSED void **unused)
+{
+    for (unsigned were_rare = 0; were_rare < 2; were_rare++) {
+        struct jsm_script *s = start(NULL, 0);
+        run_jobs(s, 500, were_rare ? 0 : 2, "release", "9 9999");
+        for (unsigned i = 0; i < 30; i++) {
+            run_jobs(s, 3, 1, "release", "9 9999");
+            run_job(s, "delete", "");
+        }
+        assert_int_equal(diagnose(row_after(s, 0)).symptom,
+                         were_rare ? SYMPTOM_FAILING : SYMPTOM_NONE);
+        EXPECT(s, 400, NONE, NONE);
+        jsm_script_destroy(s);
+    }
+}
+
+static void retries_of_a_few_jobs_are_no_failing_tube(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    jsm_script_run(s, "c1> put 9 999 99 x");
+    for (unsigned i = 0; i < 30; i++) {
+        jsm_script_run(s,
+                       THRICE("c3> reserve-job 1; c3> error 1 down; c3> release 1 9 999; ") "tick");
+        run_job(s, "delete", "");
+        EXPECT(s, 0, NONE, NONE);
+    }
+    jsm_script_destroy(s);
+}
+
+static void a_framework_that_puts_its_retries_can_be_failing(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    for (unsigned i = 0; i < 12; i++) {
+        char line[200];
+        (void)snprintf(line, sizeof(line),
+                       "c1> put 0 0 9 x; c2> reserve; c1> put 0 99 9 %s; c2> delete %u",
+                       "{\"body\":\"\\\\RedeliveryStamp\"}", 2 * i + 1);
+        jsm_script_run(s, line);
+    }
+    EXPECT(s, 0, FAILING, NONE);
+    jsm_script_destroy(s);
+}
+
+static void failures_are_compared_with_the_earlier_ones(CB_UNUSED void **unused)
+{
+    const struct {
+        unsigned earlier_jobs, earlier_nth, nth;
+        bool is_unusual;
+    } cases[] = {
+        {300, 0, 5, true}, {300, 5, 5, false}, {300, 20, 3, true}, {300, 0, 40, false},
+        {0, 0, 5, false},  {0, 0, 1, true},    {600, 2, 2, false}, {600, 2, 1, true},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct jsm_script *s = start(NULL, 0);
+        run_jobs(s, cases[i].earlier_jobs, cases[i].earlier_nth, "bury", "0");
+        EXPECT(s, 0, NONE, NONE);
+        run_jobs(s, 120, cases[i].nth, "bury", "0");
+        assert_int_equal(diagnose(row_after(s, 899)).alarms >> ALARM_FAILED & 1,
+                         cases[i].is_unusual);
+        expect(i, row_after(s, 901), IS(FAILED, NOTICE));
+        jsm_script_destroy(s);
+    }
+}
+
+static void a_lasting_incident_becomes_usual_only_after_a_day(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 300);
+    run_jobs(s, 60, 5, "bury", "0");
+    for (unsigned i = 0; i < 120; i++) {
+        EXPECT(s, 0, FAILED, FAILED);
+        jsm_script_run(s, "+640");
+        run_jobs(s, 60, 5, "bury", "0");
+    }
+    for (unsigned i = 0; i < 10; i++) {
+        jsm_script_run(s, "+640");
+        run_jobs(s, 60, 5, "bury", "0");
+    }
+    EXPECT(s, 0, NONE, NONE);
+    jsm_script_destroy(s);
+}
+
+static void handle(struct jsm_script *s, const char *command, unsigned first, unsigned last)
+{
+    for (unsigned id = first; id <= last; id++) {
+        char line[60];
+        (void)snprintf(line, sizeof(line), "c3> %s %u", command, id);
+        jsm_script_run(s, line);
+    }
+}
+
+static void only_handling_the_new_failures_ends_the_warning_early(CB_UNUSED void **unused)
+{
+    const struct cb_policy *letters =
+        POLICY(KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("dead"));
+    enum { OLD_JOBS = 3, FIRST = OLD_JOBS + 301, LAST = FIRST + 5 };
+    for (unsigned way = 0; way < 4; way++) {
+        struct jsm_script *s = start(way < 2 ? letters : POLICY(KEY(MAX_ATTEMPTS) = N(1)), 0);
+        run_jobs(s, OLD_JOBS, 1, "release", "0 0");
+        run_jobs(s, 300, 0, "", "");
+        run_jobs(s, 9, 1, "release", "0 0");
+        handle(s, "delete", 2, OLD_JOBS);
+        run_jobs(s, 200, 0, "", "");
+        handle(s, "delete", LAST + 1, LAST + 3);
+        handle(s, "delete", FIRST, LAST - 1);
+        EXPECT(s, 0, FAILED, FAILED);
+        if (way == 0) { /* a worker of the dead-letter tube */
+            handle(s, "reserve-job", LAST, LAST);
+        }
+        handle(s, way == 2 ? "kick-job" : "delete", LAST, LAST);
+        assert_int_equal(diagnose(row_after(s, 0)).alarm, way == 0 ? ALARM_FAILED : ALARM_NONE);
+        jsm_script_destroy(s);
+    }
+}
+
+static void a_worker_that_buries_while_it_works_has_no_failures(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    for (unsigned id = 1; id <= 400; id++) {
+        run_job(s, "bury", "0");
+        EXPECT(s, 0, NONE, NONE);
+        handle(s, "delete", id, id);
+    }
+    jsm_script_destroy(s);
+}
+
+static void releases_under_backoff_are_no_loop(CB_UNUSED void **unused)
+{
+    const struct {
+        unsigned state, concern;
+        const struct cb_policy *policy;
+    } cases[] = {
+        {IS(RETRYING, NORMAL), POLICY(KEY(BACKOFF) = PAIR(9, 9), KEY(MAX_ATTEMPTS) = N(20))},
+        {IS(RETRYING, NOTICE), POLICY(KEY(BACKOFF) = PAIR(9, 9))},
+        {IS(LOOPING, TROUBLE), POLICY(KEY(MAX_ATTEMPTS) = N(20))},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct jsm_script *s = start(cases[i].policy, 0);
+        jsm_script_run(s, PUT FAILS("0") "c2> release 1 0 0");
+        expect(i, row_after(s, 0), cases[i].state, cases[i].concern);
+        jsm_script_destroy(s);
+    }
 }
 
 static void the_most_serious_trouble_comes_first(CB_UNUSED void **unused)
 {
     struct wire_tube_row rows[] = {{NAME("a"), .ready = 1, .pause_left_ms = 9000},
-                                   {NAME("b"), .buried = 10},
+                                   {NAME("b"), .progress.unusual_failures = 5},
+                                   {NAME("e"), OPEN(99), RUNS(5, 89), .watching = 1},
                                    {NAME("c"), .flow.runs = 10, .flow.failures = 10},
                                    {NAME("d"), OPEN(1)}};
-    struct ctl_tubes tubes = {.rows = rows, .n = 4};
+    struct ctl_tubes tubes = {.rows = rows, .n = 5};
     ctl_tubes_sort(&tubes, CTL_BY_CONCERN);
     for (size_t i = 0; i < tubes.n; i++) {
-        assert_int_equal(rows[i].name.ptr[0], "dcba"[i]);
+        assert_int_equal(rows[i].name.ptr[0], "dcbea"[i]);
     }
 }
 
@@ -496,12 +642,19 @@ int main(void)
         cmocka_unit_test(a_worker_that_watches_many_tubes_excuses_them),
         cmocka_unit_test(a_closed_group_is_no_backlog_and_hides_none),
         cmocka_unit_test(a_short_closure_does_not_hide_a_starved_group),
-        cmocka_unit_test(a_bury_shows_a_failing_tube_only_if_no_job_finishes),
+        cmocka_unit_test(a_bury_or_a_delay_shows_a_failing_tube_only_if_no_job_finishes),
         cmocka_unit_test(a_job_that_repeats_itself_is_no_failing_tube),
         cmocka_unit_test(rare_failures_count_until_a_job_finishes),
         cmocka_unit_test(a_postponed_run_has_neither_finished_nor_failed),
         cmocka_unit_test(expiry_is_trouble_only_in_the_tube_that_has_lost_the_jobs),
-        cmocka_unit_test(dead_letters_are_listed_once),
+        cmocka_unit_test(delayed_releases_are_failures_where_they_were_rare),
+        cmocka_unit_test(retries_of_a_few_jobs_are_no_failing_tube),
+        cmocka_unit_test(a_framework_that_puts_its_retries_can_be_failing),
+        cmocka_unit_test(failures_are_compared_with_the_earlier_ones),
+        cmocka_unit_test(a_lasting_incident_becomes_usual_only_after_a_day),
+        cmocka_unit_test(only_handling_the_new_failures_ends_the_warning_early),
+        cmocka_unit_test(a_worker_that_buries_while_it_works_has_no_failures),
+        cmocka_unit_test(releases_under_backoff_are_no_loop),
         cmocka_unit_test(the_most_serious_trouble_comes_first),
         cmocka_unit_test(rates_cover_the_last_minute),
     };
