@@ -109,7 +109,7 @@ MAY_SEE = {
     "ctl/cmd/schedule": TOOL + ["ctl/jobs"],
     "ctl/cmd/serve": TOOL + ["common/tls", "common/version", "ctl/archive", "ctl/local", "ctl/offline", "ctl/pki"],
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/local", "ctl/offline", "common/tls"],
-    "ctl/cmd/work": TOOL,
+    "ctl/cmd/work": TOOL + ["common/metrics"],
     "ctl/cmd/migrate": TOOL + ["ctl/archive", "ctl/jobs"],
     "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http", "common/version"],
     "ctl": ["common/version", "ctl/client", "ctl/cmd"],

@@ -49,6 +49,8 @@ CB_MUST_USE bool beanstalk_expect(struct beanstalk *p, const char *word);
 
 /* Copies a value of the last stats reply, without quotes. It is empty if the key is missing. */
 void beanstalk_stat(const struct beanstalk *p, const char *key, char *out, size_t size);
+/* Does the same for the text `stats`. */
+void beanstalk_stats_text(struct cb_span stats, const char *key, char *out, size_t size);
 /* Return a number of the last stats reply, or of the text `stats`; 0 if the key is missing. */
 uint64_t beanstalk_stat_number(const struct beanstalk *p, const char *key);
 uint64_t beanstalk_stats_number(struct cb_span stats, struct cb_span key);

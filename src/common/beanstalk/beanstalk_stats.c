@@ -33,7 +33,12 @@ uint64_t beanstalk_stat_number(const struct beanstalk *p, const char *key)
 
 void beanstalk_stat(const struct beanstalk *p, const char *key, char *out, size_t size)
 {
-    struct cb_span value = value_of(p->body, cb_span_str(key));
+    beanstalk_stats_text(p->body, key, out, size);
+}
+
+void beanstalk_stats_text(struct cb_span stats, const char *key, char *out, size_t size)
+{
+    struct cb_span value = value_of(stats, cb_span_str(key));
     size_t n = 0;
     for (size_t i = 0; i < value.len && n + 1 < size; i++) {
         if (value.ptr[i] >= ' ' && value.ptr[i] <= '~' && value.ptr[i] != '"') {

@@ -1,6 +1,7 @@
 cb_system_test(history short)
 cb_system_test(disks long)
 cb_system_test(work e2e)
+cb_system_test(work_link e2e)
 cb_system_test(work_output e2e)
 cb_system_test(work_policy e2e)
 cb_system_test(work_streams e2e)

@@ -238,6 +238,28 @@ def each_try_causes_a_wait_beside_another_worker(options):
         check(times[-1] - times[7] > 1.4, f"it did not wait 0.1 + 0.2 + 0.4 + 0.8 s: {times}")
 
 
+def a_status_buries_at_once(options):
+    script = 'echo "bad input" >&2; eval "$(cat)"'
+    with cluster(options, "rejects") as (c, client):
+        def run(bodies, *flags):
+            """Returns the jobs, and the number of streaks."""
+            jobs = [client.put(body) for body in bodies]
+            with working(c, script, "--bury-status", 65, *flags) as process:
+                until("buried jobs", 60, lambda: all(client.stats_job(job)["buries"] for job in jobs))
+                process.terminate()
+                return jobs, process.communicate(timeout=30)[1].count("in a row")
+
+        keep(c, "unused", "keep=1s")
+        jobs, streaks = run([b"exit 65"] * 6, "--tries", 0)
+        equal(([client.stats_job(job)["reserves"] for job in jobs], streaks), ([1] * 6, 0), "runs and streaks")
+        until("the error text", 30, lambda: error_of(c, jobs[0]) == "exit status 65: bad input")
+        equal(run([b"exit 1", b"exit 65"] * 4, "--tries", 1)[1], 1, "streaks with rejected jobs between failures")
+        jobs, _ = run([b"exit 66", b"trap 'exit 65' TERM; sleep 600 & wait"], "--tries", 2, "--timeout", "500ms")
+        equal([client.stats_job(job)["releases"] for job in jobs], [1, 1], "releases")
+        for status in 0, 256:
+            c.tool("work", "t", c.via_proxy, "--bury-status", status, "--", "true", code=2)
+
+
 def a_command_that_cannot_start_uses_no_try(options):
     with cluster(options, "start") as (c, client):
         keep(c, "t", "max-attempts=1", "dead-letter=failed")
@@ -325,6 +347,6 @@ if __name__ == "__main__":
     testing.main([it_deletes_retries_and_buries, it_keeps_its_job_through_restarts, it_stops_a_command_at_its_ttr,
                   a_delete_does_not_wait_for_a_touch, it_leaves_no_process, a_failure_ends_its_helpers,
                   background_work_outlives_a_success, failures_in_a_row_slow_it_down, each_failing_job_causes_one_wait,
-                  each_try_causes_a_wait_beside_another_worker,
+                  each_try_causes_a_wait_beside_another_worker, a_status_buries_at_once,
                   a_command_that_cannot_start_uses_no_try, a_job_that_kills_its_worker_is_buried,
                   a_stop_lets_the_job_finish, only_a_later_stop_kills, a_command_can_signal, a_prompt_fails])

@@ -11,6 +11,9 @@ from history import keep
 
 ADVICE = "--tries 0"
 FEW_FILES = 16
+# A stop ends the policy's reader, so the command first waits until its guard is the only child of `work`.
+AWAITS_READER = """work=$(cut -d' ' -f4 /proc/$PPID/stat)
+                   until [ "$(cat /proc/$work/task/*/children)" = "$PPID " ]; do sleep 0.01; done"""
 
 
 def warns(c, tube, *flags, prefix="", **how):
@@ -18,7 +21,7 @@ def warns(c, tube, *flags, prefix="", **how):
     with c.client() as client:
         client.use(prefix + tube)
         client.put(b"x")
-    done = c.tool("work", tube, *flags, "--", "sh", "-c", "echo ran; kill $PPID", **how)
+    done = c.tool("work", tube, *flags, "--", "sh", "-c", f"{AWAITS_READER}; echo ran; kill $PPID", **how)
     equal(done.stdout, "ran\n", "the output")
     return ADVICE in done.stderr
 
@@ -65,6 +68,7 @@ def the_read_leaves_no_trace(options):
 
         without_read = run("--tries=3", files=FEW_FILES)
         equal(run(), without_read, "the command's variables")
+        equal(run(c.via_nodes), without_read, "the command's variables after the worker itself has used gRPC")
         equal(run(files=FEW_FILES), without_read, "the output with too few descriptors for gRPC")
 
 

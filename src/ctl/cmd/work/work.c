@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <sys/eventfd.h>
 
+#include "common/base/cb_mem.h"
 #include "ctl/cli/cli.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_resolve.h"
@@ -19,23 +20,39 @@
 #define FAILURE_WAIT_MAX_NS (CB_NS_PER_S * 3600 * 24)
 
 struct work_options {
-    uint64_t parallel, tries, timeout_ns, failure_wait_ns;
+    uint64_t parallel, tries, timeout_ns, failure_wait_ns, bury_status;
 };
 
-static int run_slots(struct work *w, uint64_t n)
+/* Starts the threads that do not run yet. Returns an errno. */
+static int start_threads(struct work *w, pthread_t *slots, uint64_t *n_started)
 {
-    pthread_t threads[PARALLEL_MAX];
-    uint64_t started = 0;
     int error = work_output_start();
-    while (error == 0 && started < n &&
-           (error = pthread_create(&threads[started], NULL, work_loop_run, w)) == 0) {
-        started++;
+    while (error == 0 && *n_started < w->parallel &&
+           (error = pthread_create(&slots[*n_started], NULL, work_loop_run, w)) == 0) {
+        ++*n_started;
+    }
+    return error;
+}
+
+static int run_slots(struct work *w)
+{
+    pthread_t slots[PARALLEL_MAX];
+    uint64_t n_started = 0;
+    int error = start_threads(w, slots, &n_started);
+    if (error != 0) {
+        work_policy_end();
+        error = start_threads(w, slots, &n_started);
     }
     if (error != 0) {
         work_give_up(w);
+    } else if (work_policy_wait(w->stop_fd)) {
+        work_output_log("warning: the policy of %s has max-attempts, but work itself buries a job "
+                        "after %" PRIu64 " failures, before the policy can act; add "
+                        "--tries 0 to leave that to the policy",
+                        w->tube, w->tries);
     }
-    while (started > 0) {
-        CB_ASSERT(pthread_join(threads[--started], NULL) == 0);
+    while (n_started > 0) {
+        CB_ASSERT(pthread_join(slots[--n_started], NULL) == 0);
     }
     work_output_finish();
     return error;
@@ -44,21 +61,26 @@ static int run_slots(struct work *w, uint64_t n)
 /* Runs jobs until the stop. `cluster` may be NULL. Returns an errno if it cannot start. */
 static int serve(const struct cli *cli, struct work *w, const struct ctl_targets *cluster)
 {
-    const struct work_options *o = cli->options;
     w->stop_fd = eventfd(0, EFD_CLOEXEC);
     if (w->stop_fd < 0) {
         return errno;
     }
     work_signals_init(w->stop_fd);
     ctl_rpc_shutdown(); /* its threads would not survive a fork */
-    if (!cli_has_flag(cli, "tries") && work_policy_limits_attempts(w, cluster)) {
-        work_output_log("warning: the policy of %s has max-attempts, but work itself buries a job "
-                        "after %" PRIu64 " failures, before the policy can act; add "
-                        "--tries 0 to leave that to the policy",
-                        w->tube, w->tries);
-    }
     int error = work_signals_leave_reaper();
-    return error != 0 ? error : run_slots(w, o->parallel);
+    if (error != 0) {
+        return error;
+    }
+    if (!cli_has_flag(cli, "tries")) {
+        work_policy_start(
+            &(struct work_policy_query){w->address, w->tube, w->ns, w->tries, cluster});
+    }
+    return run_slots(w);
+}
+
+static void free_environment(void *environment)
+{
+    cb_free(*(char ***)environment);
 }
 
 static enum cli_exit run(struct cli *cli)
@@ -69,6 +91,7 @@ static enum cli_exit run(struct cli *cli)
                      .parallel = o->parallel,
                      .tries = o->tries,
                      .timeout_ns = o->timeout_ns,
+                     .bury_status = (int)o->bury_status,
                      .streak_lock = PTHREAD_MUTEX_INITIALIZER,
                      .streak.wait_max_ns = o->failure_wait_ns};
     if (!ctl_text_check_tube(w.tube, &cli->error)) {
@@ -82,6 +105,8 @@ static enum cli_exit run(struct cli *cli)
         return CLI_FAILED;
     }
     work_output_prepare();
+    char ***environment = cli_own(cli, sizeof(*environment), free_environment);
+    w.environment = *environment = work_child_copy_environment();
     /* A worker that has only an address waits for that server, so that it can start first. */
     const struct ctl_targets *cluster = NULL;
     w.address = cli->proxy;
@@ -105,6 +130,8 @@ static const struct cb_option flags[] = {
      .max = PARALLEL_MAX, .help = "run up to N jobs at once"},
     {CLI_OPTION(work_options, tries, "tries", NUMBER, "N"), .def = "3", .max = UINT32_MAX,
      .help = "bury a job at its Nth failure; 0 leaves that to the tube's policy"},
+    {CLI_OPTION(work_options, bury_status, "bury-status", NUMBER, "N"), .min = 1, .max = 255,
+     .help = "bury a job at once if its command exits with status N"},
     {CLI_OPTION(work_options, timeout_ns, "timeout", DURATION, "TIME"), .max = INT64_MAX,
      .help = "kill a command after TIME, which is a failure (default: no limit)"},
     {CLI_OPTION(work_options, failure_wait_ns, "failure-wait", DURATION, "TIME"), .def = "2s",

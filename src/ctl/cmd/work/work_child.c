@@ -75,24 +75,37 @@ struct environment {
     char **all;
 };
 
-static void make_environment(struct environment *e, const struct work_input *in)
+static size_t count_variables(char *const *all)
 {
     size_t n = 0;
-    while (environ[n] != NULL) {
+    while (all[n] != NULL) {
         n++;
     }
+    return n;
+}
+
+char **work_child_copy_environment(void)
+{
+    char **all = cb_calloc(count_variables(environ) + 1, sizeof(*all));
+    for (size_t i = 0, n = 0; environ[i] != NULL; i++) {
+        if (strncmp(environ[i], VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) != 0) {
+            all[n++] = environ[i];
+        }
+    }
+    return all;
+}
+
+static void make_environment(struct environment *e, const struct work_input *in)
+{
+    size_t n = count_variables(in->environment);
     (void)snprintf(e->id, sizeof(e->id), VARIABLE_PREFIX "ID=%" PRIu64, in->id);
     (void)snprintf(e->attempt, sizeof(e->attempt), VARIABLE_PREFIX "ATTEMPT=%" PRIu64, in->attempt);
     (void)snprintf(e->tube, sizeof(e->tube), VARIABLE_PREFIX "TUBE=%s", in->tube);
-    char **next = e->all = cb_calloc(n + 4, sizeof(*e->all));
-    for (size_t i = 0; i < n; i++) {
-        if (strncmp(environ[i], VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) != 0) {
-            *next++ = environ[i];
-        }
-    }
-    next[0] = e->id;
-    next[1] = e->attempt;
-    next[2] = e->tube;
+    e->all = cb_calloc(n + 4, sizeof(*e->all));
+    memcpy(e->all, in->environment, n * sizeof(*e->all));
+    e->all[n] = e->id;
+    e->all[n + 1] = e->attempt;
+    e->all[n + 2] = e->tube;
 }
 
 static void close_fd(int *fd)

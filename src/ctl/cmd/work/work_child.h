@@ -20,12 +20,14 @@ struct work_child {
 };
 
 struct work_input {
-    char *const *argv;
+    char *const *argv, *const *environment;
     const char *tube;
     uint64_t id, attempt;
     struct cb_span body;
 };
 
+/* Returns the variables that commands inherit; free the array. Call it before gRPC adds its own. */
+char **work_child_copy_environment(void);
 /* Returns false if the program or its interpreter is missing or not executable. */
 bool work_child_can_run(const char *program);
 /* Returns false if the attempt is over at once, with its `report`. */

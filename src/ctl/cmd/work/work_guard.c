@@ -146,6 +146,11 @@ static bool start_command(const struct work_guard *g, struct attempt *a)
     }
     /* NOLINTEND(*vfork,*Vfork) */
     a->pid = pid;
+    if (pid < 0) { /* as an orphan, the leader would count against the limit at the next start */
+        int error = errno;
+        (void)waitpid(leader, NULL, 0);
+        errno = error;
+    }
     return pid > 0;
 }
 

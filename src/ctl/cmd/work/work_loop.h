@@ -1,6 +1,7 @@
-/* Connects a slot (work_slot.h) to its server, its command and the clock.
+/* Connects a slot (work_slot.h) and its link (work_link.h) to the socket, the command and the
+ * clock. It waits for them only in poll.
  *
- * Owns:     the connection, the job's body and the child.
+ * Owns:     the connection, the link and the child.
  * Threads:  each slot has its own. They share `struct work`. */
 #ifndef CB_CTL_CMD_WORK_WORK_LOOP_H
 #define CB_CTL_CMD_WORK_WORK_LOOP_H
@@ -14,8 +15,9 @@
 struct work {
     const char *address, *tube;
     const char *ns; /* NULL: whatever the listener shows */
-    char *const *argv;
+    char *const *argv, *const *environment;
     uint64_t parallel, tries, timeout_ns;
+    int bury_status; /* 0: none */
 
     int stop_fd; /* becomes readable when no further job may start */
     atomic_bool has_failed;

@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -27,7 +28,7 @@
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t has_bytes = PTHREAD_COND_INITIALIZER;
-static pthread_cond_t has_progress = PTHREAD_COND_INITIALIZER;
+static struct work_output_watch *watches;
 static struct stream {
     int fd;
     struct cb_buf unwritten;
@@ -63,6 +64,11 @@ void work_output_write_now(int fd, struct cb_span bytes)
     (void)write_all(fd, &bytes);
 }
 
+static bool is_queued(uint64_t end)
+{
+    return out->n_written < end && out->state != WORK_STREAM_CLOSED;
+}
+
 /* Records and logs the result of a write to standard output. Returns the new state. */
 static enum work_stream note_write(uint64_t n_written, int error, bool is_final)
 {
@@ -74,7 +80,11 @@ static enum work_stream note_write(uint64_t n_written, int error, bool is_final)
     out->state = now;
     out->error = error != 0 ? error : out->error;
     out->n_written += n_written;
-    pthread_cond_broadcast(&has_progress);
+    for (const struct work_output_watch *w = watches; w != NULL; w = w->next) {
+        if (!is_queued(w->end)) {
+            (void)eventfd_write(w->fd, 1);
+        }
+    }
     pthread_mutex_unlock(&lock);
     if (now != was && now == WORK_STREAM_FAILING) {
         work_output_log("cannot write standard output: %s; trying again, and taking no new job",
@@ -172,17 +182,21 @@ void work_output_prepare(void)
 
 int work_output_start(void)
 {
-    struct stat st = {0};
-    out->is_file = fstat(out->fd, &st) == 0 && S_ISREG(st.st_mode);
-    /* isatty fails with EIO if the terminal has already hung up. */
-    out->is_terminal = S_ISCHR(st.st_mode) && (isatty(out->fd) || errno == EIO);
-    int error = 0;
-    for (size_t i = 0; i < 2 && error == 0; i++) {
+    static size_t n_started;
+    for (; n_started < 2; n_started++) {
+        struct stream *s = &streams[n_started];
+        struct stat st = {0};
         pthread_t thread;
-        error = pthread_create(&thread, NULL, run, &streams[i]);
-        error = error != 0 ? error : pthread_detach(thread);
+        s->is_file = fstat(s->fd, &st) == 0 && S_ISREG(st.st_mode);
+        /* isatty fails with EIO if the terminal has already hung up. */
+        s->is_terminal = S_ISCHR(st.st_mode) && (isatty(s->fd) || errno == EIO);
+        int error = pthread_create(&thread, NULL, run, s);
+        if (error != 0) {
+            return error;
+        }
+        CB_ASSERT(pthread_detach(thread) == 0);
     }
-    return error;
+    return 0;
 }
 
 static bool has_waited(const struct stream *s, uint64_t ns)
@@ -219,11 +233,6 @@ void work_output_log(const char *format, ...)
     cb_buf_fini(&line);
 }
 
-static bool is_queued(uint64_t end)
-{
-    return out->n_written < end && out->state != WORK_STREAM_CLOSED;
-}
-
 /* A command with nothing in the buffer never waits, so a flood of another cannot starve it. */
 struct work_output work_output_state(uint64_t end)
 {
@@ -237,16 +246,34 @@ struct work_output work_output_state(uint64_t end)
     return state;
 }
 
-void work_output_wait(uint64_t end, uint64_t wait_ns)
+bool work_output_watch(struct work_output_watch *w, uint64_t end)
 {
-    uint64_t until_ns = cb_clock_monotonic_ns(cb_clock_system()) + wait_ns;
-    const struct timespec until = {(time_t)(until_ns / CB_NS_PER_S),
-                                   (long)(until_ns % CB_NS_PER_S)};
     pthread_mutex_lock(&lock);
-    while (is_queued(end) &&
-           pthread_cond_clockwait(&has_progress, &lock, CLOCK_MONOTONIC, &until) == 0) {
+    bool must_wait = is_queued(end);
+    *w = (struct work_output_watch){.fd = -1, .end = end, .next = watches};
+    if (must_wait) {
+        w->fd = eventfd(0, EFD_CLOEXEC);
+    }
+    if (w->fd >= 0) {
+        watches = w;
     }
     pthread_mutex_unlock(&lock);
+    return must_wait;
+}
+
+void work_output_unwatch(struct work_output_watch *w)
+{
+    if (w->fd < 0) {
+        return;
+    }
+    pthread_mutex_lock(&lock);
+    struct work_output_watch **link = &watches;
+    while (*link != w) {
+        link = &(*link)->next;
+    }
+    *link = w->next;
+    pthread_mutex_unlock(&lock);
+    (void)close(w->fd);
 }
 
 void work_output_close(void)

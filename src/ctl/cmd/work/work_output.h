@@ -13,10 +13,16 @@
 #include "common/base/cb_span.h"
 #include "ctl/cmd/work/work_slot.h"
 
+struct work_output_watch {
+    int fd;
+    uint64_t end;
+    struct work_output_watch *next;
+};
+
 /* Puts /dev/null in place of a closed standard descriptor, whose number a socket would get, and of
  * a standard output that is not open for writing. Ignores SIGPIPE. Call it first. */
 void work_output_prepare(void);
-/* Starts the threads. Returns an errno. */
+/* Starts the threads that do not run yet. Returns an errno. */
 CB_MUST_USE int work_output_start(void);
 /* Queues bytes for STDOUT_FILENO or STDERR_FILENO. It never waits. Returns the stream's offset
  * after them. */
@@ -27,8 +33,11 @@ void work_output_log(const char *format, ...) CB_PRINTF(1, 2);
 void work_output_write_now(int fd, struct cb_span bytes);
 /* Returns the state of standard output for a command whose bytes end at the offset `end`. */
 struct work_output work_output_state(uint64_t end);
-/* Waits at most `wait_ns` until standard output is written up to `end`, or closed. */
-void work_output_wait(uint64_t end, uint64_t wait_ns);
+/* Returns false if standard output is written up to `end`, or closed. Otherwise w->fd becomes
+ * readable then; it stays -1 if descriptors are lacking. */
+bool work_output_watch(struct work_output_watch *w, uint64_t end);
+/* Does nothing if w->fd is -1. */
+void work_output_unwatch(struct work_output_watch *w);
 /* Drops all unwritten and future standard output. */
 void work_output_close(void);
 /* Returns the errno of the last failed write to standard output. */

@@ -1,5 +1,5 @@
 /* The rules of one parallel worker of `coolbeans work`, as a state machine: a connection that runs
- * one job at a time (docs/reference/work.md). It has no socket, process or clock; see work_loop.h.
+ * one job at a time (docs/reference/work.md). It has no socket, process or clock; see work_link.h.
  *
  * Owns:     nothing.
  * Threads:  one for each slot. */
@@ -22,8 +22,9 @@ enum work_action {
     WORK_GIVE_UP, /* drop all standard output, stop all slots, and exit with a failure */
     WORK_EXIT,
     /* Requests. work_slot_on_reply or work_slot_on_close follows each. Only a delete can follow a
-     * touch that is in flight; the caller then drops the reply to the touch. */
-    WORK_CONNECT,
+     * touch that is in flight. */
+    WORK_CONNECT, /* the caller limits its time */
+    WORK_GREET,   /* the next request of the handshake */
     WORK_RESERVE,
     WORK_STATS,
     WORK_TOUCH,
@@ -40,9 +41,23 @@ struct work_stats {
     bool is_reserved, is_buried;
 };
 
-/* WORK_OTHER_JOB: reserve-job returned another body. An update replaces it; a reset reuses ids. */
-enum work_reply { WORK_OK, WORK_NOT_FOUND, WORK_REFUSED, WORK_OTHER_JOB };
-enum work_exit { WORK_SUCCEEDED, WORK_FAILED, WORK_STOPPED, WORK_NOT_STARTED };
+enum work_reply {
+    WORK_OK,
+    WORK_NOT_FOUND,
+    WORK_REFUSED,
+    WORK_OTHER_JOB,  /* reserve-job returned another body: after an update, or a reset of the ids */
+    WORK_INCOMPLETE, /* the handshake has a further request */
+    WORK_PROBE_KEPT, /* and even a stop must send that, because it deletes a job */
+};
+
+enum work_exit {
+    WORK_SUCCEEDED,
+    WORK_FAILED,
+    WORK_REJECTED, /* it has exited with --bury-status */
+    WORK_STOPPED,
+    WORK_NOT_STARTED,
+    WORK_START_AGAIN, /* it has not started, but the cause is gone */
+};
 
 /* When a command gets SIGTERM and SIGKILL. */
 struct work_deadline {
@@ -64,7 +79,8 @@ struct work_output {
 struct work_slot_job {
     enum { WORK_NO_JOB, WORK_NEW, WORK_PENDING, WORK_RUNNING, WORK_ENDED } phase;
     enum {
-        WORK_TAKEN, /* reserved, but `stats` is not current yet */
+        WORK_NOT_HELD, /* there is no job */
+        WORK_TAKEN,    /* reserved, but `stats` is not current yet */
         WORK_HELD,
         WORK_DETACHED, /* its connection has closed */
         WORK_FREE,     /* reserve-job can take it back */
@@ -73,6 +89,7 @@ struct work_slot_job {
     } hold;
     struct work_stats stats;
     uint64_t touched_ns;          /* its TTR began no earlier */
+    uint64_t unanswered_ns;       /* a touch before its delete was sent then, and got no reply */
     uint64_t timeout_ns, lost_ns; /* when its command must stop for that reason */
     uint64_t timeout_left_ns;     /* while the timeout is paused; otherwise 0 */
     enum work_action outcome;     /* the request that ends it; WORK_WAIT: none yet */
@@ -88,10 +105,13 @@ struct work_slot {
     uint64_t resume_ns;  /* set by the caller: see work_streak.h */
 
     struct work_output output;
-    bool is_connected, has_given_up;
-    enum work_action request; /* in flight; WORK_WAIT: none */
+    enum { WORK_OFFLINE, WORK_GREETING, WORK_ONLINE } connection;
+    bool has_probe, has_given_up;
+    enum work_action request; /* the last in flight; WORK_WAIT: none */
+    bool has_progress;        /* its reply is arriving */
     uint64_t needed_ns;       /* when the time limit of its reply begins */
-    uint64_t sent_ns, retry_ns, wake_ns;
+    bool is_touch_ahead;      /* of that request, and in flight since touch_ahead_ns */
+    uint64_t sent_ns, touch_ahead_ns, retry_ns, wake_ns;
     struct work_slot_job job;
 };
 
@@ -102,11 +122,14 @@ struct work_deadline work_slot_deadline(const struct work_slot *s);
 /* Returns true while the slot has a job that it wants to take back. */
 bool work_slot_is_detached(const struct work_slot *s);
 
-/* Reads `stats` only for a successful WORK_STATS. */
+/* Takes the reply to the oldest request. Reads `stats` only for a successful WORK_STATS. */
 void work_slot_on_reply(struct work_slot *s,
+                        enum work_action request,
                         enum work_reply reply,
                         const struct work_stats *stats,
                         uint64_t now_ns);
+/* Restarts the limit of the reply: a part of a body has arrived, or a reserve's wait is over. */
+void work_slot_on_progress(struct work_slot *s, uint64_t now_ns);
 void work_slot_on_close(struct work_slot *s, uint64_t now_ns);
 /* Reports that all processes of the attempt have exited. `term_ns` is that of the deadline which
  * stopped it. Returns true if the attempt is a failure of the job. */

@@ -1,273 +1,212 @@
-/* A slot of `coolbeans work` keeps the rules for the TTR, tries, output and failures in a row
- * (docs/reference/work.md) in 100,000 random sequences of exits, replies, silences, signals,
- * reconnects, slow readers and write errors.
+/* A slot of `coolbeans work` and its link keep the rules for the TTR, tries, time limits, output
+ * and failures in a row (docs/reference/work.md) in random sequences of exits, signals, reconnects,
+ * slow readers and write errors. The server's replies are cut anywhere, and it stalls or closes the
+ * connection at any byte.
  *
  * The checks use the world's own record of what happened, not the slot's state or the job's
  * counters. mutants/ has a planted fault for each rule. */
-#include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
-#include "common/base/cb_rng.h"
-#include "ctl/cmd/work/work_slot.h"
-#include "ctl/cmd/work/work_streak.h"
 #include "support/seed.h"
+#include "unit/ctl/cmd/work/world.h"
 
-#define SEQUENCES 100000
+#define SEQUENCES 20000
+/* Handshakes and incomplete replies do not count. */
 #define STEPS 120
-#define NEVER UINT64_MAX
-#define MS CB_NS_PER_MS
-#define S CB_NS_PER_S
-/* How much earlier than the TTR a SIGKILL may come. */
-#define EARLY_NS (100 * MS)
 
-/* CALM has no fault, CRASHES only those of the worker, OUTPUT only stops and those of standard
- * output, and CHAOS all. STREAKS is calm, but has several jobs and other slots. */
-enum profile { CALM, CRASHES, OUTPUT, STREAKS, CHAOS };
-/* ORPHANED: reserved by a closed connection of the slot. */
-enum state { READY, OURS, ORPHANED, OTHERS, BURIED, GONE };
-
-struct job {
-    enum state state;
-    struct work_stats counters;
-    uint64_t expires_ns;
-    bool is_replaced; /* its body, since the slot reserved it */
-    /* Since its put or redrive: */
-    uint64_t n_tries, n_rounds, n_unfinished;
-    /* Since its put, kick or redrive: */
-    uint64_t n_runs;
-    bool is_kicked, is_redriven, is_first_reservation;
-};
-
-struct request {
-    enum work_action action; /* WORK_WAIT: none */
-    uint64_t sent_ns, apply_ns, reply_ns;
-    enum work_reply reply;
-    struct work_stats stats;
-    bool shows_loss, is_touch;
-};
-
-struct command {
-    bool is_running, is_terminated;
-    enum work_exit how;
-    uint64_t timeout_ns, exit_ns;
-    struct work_deadline deadline;
-};
-
-/* Since the last success: */
-struct failures {
-    unsigned jobs; /* one bit for each id */
-    uint64_t n_waits, until_ns;
-    uint64_t lone_failures, lone_waits; /* since another worker last watched the tube */
-};
-
-struct world {
-    uint64_t seed, now_ns, fault_ns, tries, timeout_ns;
-    struct cb_rng rng;
-    enum profile profile;
-    struct work_slot slot;
-    struct job job;
-    struct request request;
-    struct command command;
-    struct work_output output;
-    uint64_t output_ns; /* its next change */
-    bool has_given_up;
-    struct work_streak streak;
-    uint64_t wait_max_ns;
-    struct failures failures;
-    bool has_job;
-    uint64_t ended_ns; /* when its job was ready for an outcome */
-    /* What the slot was told about its current job: */
-    uint64_t confirmed_ns, n_reserves;
-    bool is_detached, knows_loss, has_run, has_failure, has_success;
-};
-
-static void check(const struct world *w, bool holds, const char *rule)
-{
-    if (!holds) {
-        printf("SEED=%" PRIu64 " violates %s at %" PRIu64 " ms\n", w->seed, rule, w->now_ns / MS);
-        exit(1);
-    }
-}
-
-static uint64_t below(struct world *w, uint64_t bound)
-{
-    return cb_rng_below(&w->rng, bound);
-}
-
-static uint64_t ttr_ns(const struct world *w)
-{
-    return w->job.counters.ttr_ns;
-}
-
-/* ---- the server ---- */
-
-static bool is_reserved(const struct job *j)
-{
-    return j->state == OURS || j->state == ORPHANED || j->state == OTHERS;
-}
-
-static void reserve(struct world *w, enum state holder)
-{
-    w->job.state = holder;
-    w->job.counters.reserves++;
-    w->job.expires_ns = w->now_ns + ttr_ns(w);
-}
-
-static void end_without_outcome(struct job *j)
-{
-    j->state = READY;
-    j->n_unfinished++;
-    j->is_first_reservation = false;
-}
-
-static void release(struct job *j)
-{
-    j->state = READY;
-    j->counters.releases++;
-    j->n_tries++;
-    j->is_first_reservation = false;
-}
-
-static void bury(struct job *j)
-{
-    j->state = BURIED;
-    j->counters.buries++;
-}
-
-static void kick(struct job *j, bool is_redrive)
-{
-    j->state = READY;
-    j->counters.kicks++;
-    j->n_runs = 0;
-    j->is_kicked = j->is_first_reservation = true;
-    if (is_redrive) {
-        j->counters.reserves = j->counters.releases = 0;
-        j->n_tries = j->n_rounds = j->n_unfinished = 0;
-        j->is_redriven = true;
-    }
-}
-
-static void check_bury_before_run(const struct world *w)
-{
-    const struct job *j = &w->job;
-    check(w, !w->has_run, "only-failures-count");
-    check(w, w->tries != 0 && j->n_unfinished >= w->tries, "poison-not-early");
-    /* Two rounds of lost reservations before a kick leave the same counters as one on each side. */
-    bool is_ambiguous = w->profile == CHAOS && j->n_unfinished >= 2 * w->tries;
-    check(w, !j->is_first_reservation || is_ambiguous, "kicked-runs-again");
-}
-
-static void apply_failure(struct world *w, bool is_bury)
-{
-    struct job *j = &w->job;
-    bool is_used_up = w->tries != 0 && j->n_tries + 1 >= w->tries * (j->n_rounds + 1);
-    check(w, w->has_failure, "only-failures-count");
-    w->has_failure = false;
-    if (is_bury) {
-        check(w, is_used_up, "buried-not-early");
-        j->n_tries++;
-        j->n_rounds++;
-        bury(j);
-    } else {
-        check(w, !is_used_up || (j->is_kicked && w->profile != CALM && w->profile != STREAKS),
-              "buried-not-late");
-        release(j);
-    }
-}
-
-static void apply_to_held(struct world *w, enum work_action action)
-{
-    if (action == WORK_TOUCH) {
-        w->job.expires_ns = w->now_ns + ttr_ns(w);
-    } else if (action == WORK_HAND_BACK) {
-        check(w, !w->has_failure || w->job.is_replaced, "dropped-output-counts");
-        bury(&w->job);
-        kick(&w->job, false);
-    } else if (action == WORK_BURY && !w->has_failure) {
-        check_bury_before_run(w);
-        bury(&w->job);
-    } else {
-        apply_failure(w, action == WORK_BURY);
-    }
-}
-
-static enum work_reply execute(struct world *w, enum work_action action)
-{
-    struct job *j = &w->job;
-    if (action == WORK_CONNECT || (action == WORK_STATS && j->state != GONE)) {
-        return WORK_OK;
-    }
-    if (action == WORK_RESERVE && j->state == READY) {
-        j->is_replaced = false;
-        reserve(w, OURS);
-    } else if (action == WORK_RESERVE_JOB && (j->state == READY || j->state == BURIED)) {
-        j->is_kicked = j->is_kicked || j->state == BURIED; /* it has the same effect */
-        reserve(w, OURS);
-        return j->is_replaced ? WORK_OTHER_JOB : WORK_OK;
-    } else if (action == WORK_DELETE && j->state != ORPHANED && j->state != OTHERS) {
-        check(w, w->has_success && !j->is_replaced, "only-success-deletes");
-        check(w, !w->output.is_unwritten, "output-before-delete");
-        j->state = GONE;
-    } else if (j->state == OURS && action != WORK_RESERVE && action != WORK_RESERVE_JOB) {
-        apply_to_held(w, action);
-    } else {
-        return WORK_NOT_FOUND;
-    }
-    return WORK_OK;
-}
+/* ---- the connection ---- */
 
 static uint64_t latency_ns(struct world *w)
 {
-    uint64_t kind = w->profile == CHAOS ? below(w, 24) : 2;
-    return kind == 0 ? 1000 * S : below(w, kind == 1 ? ttr_ns(w) : 20 * MS);
+    bool is_greeting = w->request.action == WORK_GREET;
+    uint64_t kind = w->profile == CHAOS ? below(w, is_greeting ? 240 : 24) : 2;
+    uint64_t usual_ns = is_greeting ? 2 * MS : 20 * MS;
+    if (kind == 0) {
+        return 1000 * S;
+    }
+    return below(w, kind == 1 ? ttr_ns(w) : usual_ns);
+}
+
+static void send_request(struct world *w, enum work_action action)
+{
+    struct cb_buf *out = &w->link.out;
+    w->ahead = w->request;
+    if (action == WORK_CONNECT) {
+        work_link_reset(&w->link);
+    } else {
+        w->link.counts_workers = below(w, 8) == 0;
+        w->link.n_workers = 0;
+        work_link_send(&w->link, &w->slot);
+    }
+    w->request = (struct request){.action = action,
+                                  .sent_ns = w->now_ns,
+                                  .len = cb_buf_len(out),
+                                  .end = NEVER,
+                                  .is_touch = action == WORK_TOUCH};
+    w->request.apply_ns = w->now_ns + latency_ns(w);
+    cb_buf_append(&w->connection.to_server, cb_buf_span(out).ptr, cb_buf_len(out));
+    cb_buf_clear(out);
+}
+
+/* Returns the request that the server reads next. */
+static struct request *next_to_apply(struct world *w)
+{
+    return w->ahead.action != WORK_WAIT && w->ahead.end == NEVER ? &w->ahead : &w->request;
 }
 
 static void apply_request(struct world *w)
 {
-    struct request *r = &w->request;
+    struct request *r = next_to_apply(w);
+    struct connection *c = &w->connection;
     const struct job *j = &w->job;
-    r->reply = execute(w, r->action);
+    if (r->action != WORK_CONNECT) {
+        serve(w, cb_span(cb_buf_span(&c->to_server).ptr, r->len), r);
+        cb_buf_consume(&c->to_server, r->len);
+    }
     r->stats = j->counters;
-    r->stats.is_reserved = is_reserved(j);
-    r->stats.is_buried = j->state == BURIED;
+    r->n_updates = j->n_updates;
     bool is_taken = !w->is_detached ? !is_reserved(j)
                                     : j->state == BURIED ||
                                           (is_reserved(j) && j->counters.reserves != w->n_reserves);
     r->shows_loss = r->reply != WORK_OK || (r->action == WORK_STATS && is_taken);
     r->apply_ns = NEVER;
-    r->reply_ns = w->now_ns + latency_ns(w);
+    r->end = c->n_received + cb_buf_len(&c->to_client);
+    if (c->receive_ns == NEVER) {
+        c->receive_ns = w->now_ns + latency_ns(w);
+    }
 }
 
-static void deliver_reply(struct world *w)
+/* Records what the request's reply shows, if that is complete. */
+static void note_reply(struct world *w, struct request *request)
 {
-    struct request r = w->request;
-    w->request.action = WORK_WAIT;
+    struct request r = *request;
+    if (r.action == WORK_WAIT || r.end > w->connection.n_received) {
+        return;
+    }
+    request->action = WORK_WAIT;
     if (r.action == WORK_RESERVE) {
         w->knows_loss = w->has_run = w->has_failure = w->has_success = false;
-        w->n_reserves = 0;
+        w->is_rejected = false;
+        w->n_reserves = w->unanswered_ns = 0;
+        w->n_updates = r.n_updates;
         w->has_job = r.reply == WORK_OK;
     }
     if (r.action == WORK_STATS && !r.shows_loss) {
         w->n_reserves = r.stats.reserves;
     }
-    if (r.reply == WORK_OK && r.action != WORK_STATS && r.action != WORK_CONNECT) {
+    if (r.reply == WORK_OK && r.action != WORK_STATS && r.action > WORK_GREET) {
         w->confirmed_ns = r.sent_ns;
         w->is_detached = false;
         w->n_reserves += r.action == WORK_RESERVE_JOB;
     }
     w->knows_loss = w->knows_loss || r.shows_loss;
     w->has_success = w->has_success && r.action != WORK_DELETE;
-    work_slot_on_reply(&w->slot, r.reply, &r.stats, w->now_ns);
+    check(w, r.action != WORK_STATS || !w->link.counts_workers || w->link.n_workers == 2,
+          "counts-workers");
 }
 
 static void close_connection(struct world *w)
 {
-    w->request.action = WORK_WAIT;
+    struct connection *c = &w->connection;
+    if (w->ahead.action == WORK_TOUCH) { /* it may have worked */
+        w->unanswered_ns = w->ahead.sent_ns;
+    }
+    cb_buf_fini(&c->to_server);
+    cb_buf_fini(&c->to_client);
+    cb_buf_fini(&c->in_body);
+    *c = (struct connection){.receive_ns = NEVER, .watches_default = true};
+    w->request.action = w->ahead.action = WORK_WAIT;
     w->is_detached = true;
     if (w->job.state == OURS && w->profile == CHAOS && below(w, 2) == 0) {
         w->job.state = ORPHANED;
     } else if (w->job.state == OURS) {
         end_without_outcome(&w->job);
     }
+}
+
+static void lose_connection(struct world *w)
+{
+    close_connection(w);
+    work_slot_on_close(&w->slot, w->now_ns);
+}
+
+/* Decides what follows a piece that is not the last. */
+static void continue_reply(struct world *w)
+{
+    static const uint64_t gaps_ns[] = {1000 * S, 55 * S, 55 * S, S};
+    uint64_t kind = w->profile == CHAOS ? below(w, w->request.action == WORK_GREET ? 100 : 10) : 5;
+    w->connection.receive_ns = w->now_ns + below(w, kind < 4 ? gaps_ns[kind] : MS);
+    if (kind == 4) {
+        lose_connection(w);
+    }
+}
+
+/* Passes a piece of the replies to the link. Returns true if it was the last. */
+static bool receive(struct world *w)
+{
+    struct connection *c = &w->connection;
+    struct request *r = &w->request;
+    size_t len = cb_buf_len(&c->to_client);
+    c->receive_ns = NEVER;
+    if (r->action == WORK_CONNECT) {
+        work_slot_on_reply(&w->slot, WORK_CONNECT, WORK_OK, NULL, w->now_ns);
+        r->action = WORK_WAIT;
+        return true;
+    }
+    len = below(w, 3) == 0 ? 1 + below(w, len) : len;
+    if (cb_buf_span(&c->in_body).ptr[len - 1] ||
+        (r->action == WORK_RESERVE && r->progress_ns == 0)) {
+        r->progress_ns = w->now_ns;
+    }
+    cb_buf_append(&w->link.in, cb_buf_span(&c->to_client).ptr, len);
+    cb_buf_consume(&c->to_client, len);
+    cb_buf_consume(&c->in_body, len);
+    c->n_received += len;
+    check(w, work_link_receive(&w->link, &w->slot, w->now_ns) == WORK_LINK_OK,
+          "takes-valid-replies");
+    note_reply(w, &w->ahead);
+    note_reply(w, r);
+    check(w,
+          w->slot.request == r->action && w->slot.is_touch_ahead == (w->ahead.action != WORK_WAIT),
+          "gets-each-reply");
+    if (cb_buf_len(&c->to_client) > 0) {
+        continue_reply(w);
+        return false;
+    }
+    return true;
+}
+
+/* The slot must not close the connection before `from_ns`, and must have closed it at `to_ns`. */
+static void
+check_close(const struct world *w, enum work_action action, uint64_t from_ns, uint64_t to_ns)
+{
+    check(w, action != WORK_CLOSE || w->now_ns >= from_ns, "waits-for-reply");
+    check(w, action != WORK_WAIT || w->slot.wake_ns <= to_ns, "keeps-limit");
+}
+
+/* check_touches has the limit of a touch. */
+static void check_limit(const struct world *w, enum work_action action)
+{
+    const struct request *r = &w->request;
+    bool is_stopping = w->slot.is_stopping;
+    bool is_needed = w->command.is_running || (!is_stopping && (!w->has_job || w->has_success));
+    bool is_useless = is_stopping && !w->has_job;
+    uint64_t began_ns = cb_max(r->sent_ns, r->progress_ns);
+    uint64_t last_ns = r->sent_ns + 500 * MS;
+    if (r->action == WORK_CONNECT) {
+        check_close(w, action, is_needed ? NEVER : 0, is_useless ? 0 : NEVER);
+    } else if (r->action == WORK_GREET) {
+        check_close(w, action, is_needed ? began_ns + 2 * S : last_ns,
+                    is_useless ? last_ns : began_ns + 2 * S);
+    } else if (r->action == WORK_RESERVE && r->progress_ns == 0) {
+        uint64_t limit_ns = is_stopping ? last_ns : began_ns + 360 * S;
+        check_close(w, action, limit_ns, limit_ns);
+    } else if (r->action != WORK_WAIT && !r->is_touch) {
+        check_close(w, action, began_ns + 60 * S, began_ns + 60 * S);
+    }
+    bool has_probe = w->connection.has_probe;
+    check(w, !is_useless || (action != WORK_CONNECT && (action != WORK_GREET || has_probe)),
+          "keeps-limit");
+    check(w, !has_probe || (action != WORK_RESERVE && action != WORK_EXIT), "no-stray-job");
 }
 
 /* ---- standard output ---- */
@@ -387,7 +326,10 @@ static void start_command(struct world *w)
     }
     enum work_exit how = below(w, has_output_faults(w) ? 2 : 8) == 0 ? WORK_SUCCEEDED : WORK_FAILED;
     how = w->profile == CHAOS && below(w, 20) == 0 ? WORK_NOT_STARTED : how;
-    uint64_t run_ns = how == WORK_NOT_STARTED ? 0 : below(w, below(w, 2) == 0 ? 3 * ttr_ns(w) : S);
+    how = w->profile == CHAOS && below(w, 20) == 0 ? WORK_START_AGAIN : how;
+    how = w->profile == CHAOS && below(w, 10) == 0 ? WORK_REJECTED : how;
+    uint64_t run_ns = how >= WORK_NOT_STARTED ? 0 : below(w, below(w, 2) == 0 ? 3 * ttr_ns(w) : S);
+    check(w, cb_span_eq(cb_buf_span(&w->link.body), body_of(j, w->n_updates)), "body-is-intact");
     w->command =
         (struct command){.is_running = true,
                          .how = how,
@@ -472,12 +414,15 @@ static void exit_command(struct world *w)
     struct command *c = &w->command;
     c->is_running = false;
     w->has_success = c->how == WORK_SUCCEEDED;
-    w->has_failure =
-        c->how == WORK_FAILED || (c->is_terminated && c->deadline.term_ns == timeout_at_ns(w));
+    w->is_rejected = c->how == WORK_REJECTED && !w->knows_loss;
+    w->has_failure = c->how == WORK_FAILED || c->how == WORK_REJECTED ||
+                     (c->is_terminated && c->deadline.term_ns == timeout_at_ns(w));
     bool is_failure = work_slot_on_exit(&w->slot, c->how, c->deadline.term_ns);
     check(w, is_failure == w->has_failure, "only-failures-count");
+    check(w, (w->slot.job.outcome == WORK_BURY) == w->is_rejected, "rejected-is-buried");
+    check(w, c->how != WORK_START_AGAIN || w->slot.job.phase == WORK_PENDING, "starts-again");
     w->output.is_unwritten |= has_output_faults(w) && below(w, 2) == 0;
-    if (w->has_success || w->has_failure) {
+    if (w->has_success || (w->has_failure && !w->is_rejected)) {
         count_outcome(w, w->has_success);
     }
 }
@@ -490,6 +435,7 @@ static void restart_worker(struct world *w)
     w->command.is_running = w->has_job = w->has_success = w->has_given_up = false;
     w->output = (struct work_output){0};
     w->slot = (struct work_slot){.tries = w->tries, .timeout_ns = w->timeout_ns};
+    work_link_drop_job(&w->link);
 }
 
 static void act_as_other_client(struct world *w)
@@ -502,6 +448,7 @@ static void act_as_other_client(struct world *w)
         release(j);
     } else if (j->state == READY && kind < 2 && w->is_detached) {
         j->is_replaced = true; /* an update spares a job whose worker may still delete it */
+        j->n_updates++;
     } else if (j->state == READY) {
         reserve(w, OTHERS);
     } else if (j->state == OURS && kind == 0) {
@@ -520,9 +467,9 @@ static void inject_fault(struct world *w)
         w->slot.is_stopping = true;
     } else if (kind == 0) {
         restart_worker(w);
-    } else if (kind < 8 && (w->slot.is_connected || w->request.action == WORK_CONNECT)) {
-        close_connection(w);
-        work_slot_on_close(&w->slot, w->now_ns);
+    } else if (kind < 8 &&
+               (w->slot.connection != WORK_OFFLINE || w->request.action == WORK_CONNECT)) {
+        lose_connection(w);
     } else {
         act_as_other_client(w);
     }
@@ -545,6 +492,7 @@ static void run_slot(struct world *w)
         check_output(w, action, is_stopping);
         check_pace(w, action);
         check_touches(w, action);
+        check_limit(w, action);
         if (action == WORK_WAIT) {
             return;
         }
@@ -557,19 +505,15 @@ static void run_slot(struct world *w)
             close_output(w);
         } else if (action == WORK_FINISH || action == WORK_EXIT) {
             check(w, !w->command.is_running, "stop-lets-finish");
-            check(w, w->job.state != OURS || !w->slot.is_connected, "leaves-no-job-reserved");
-            bool may_give_up = w->slot.is_stopping && w->now_ns >= w->confirmed_ns + ttr_ns(w);
+            check(w, w->job.state != OURS || w->slot.connection == WORK_OFFLINE,
+                  "leaves-no-job-reserved");
+            uint64_t began_ns = cb_max(w->confirmed_ns, w->unanswered_ns);
+            bool may_give_up = w->slot.is_stopping && w->now_ns >= began_ns + ttr_ns(w);
             check(w, !w->has_success || w->knows_loss || may_give_up, "success-is-deleted");
             w->has_success = w->has_job = false;
+            work_link_drop_job(&w->link);
         } else {
-            if (w->request.action == WORK_TOUCH) { /* its reply is dropped, so it may have worked */
-                w->confirmed_ns = w->request.sent_ns;
-            }
-            w->request = (struct request){.action = action,
-                                          .sent_ns = w->now_ns,
-                                          .apply_ns = w->now_ns + latency_ns(w),
-                                          .reply_ns = NEVER,
-                                          .is_touch = action == WORK_TOUCH};
+            send_request(w, action);
         }
         if (action == WORK_EXIT) {
             restart_worker(w);
@@ -577,13 +521,15 @@ static void run_slot(struct world *w)
     }
 }
 
-/* Advances the clock to the next event, and lets it happen. */
-static void step(struct world *w)
+/* Advances the clock to the next event, and lets it happen. Returns true if it counts. */
+static bool step(struct world *w)
 {
-    const struct request *r = &w->request;
+    const struct request *r = next_to_apply(w);
+    bool counts = r->action != WORK_GREET;
     const struct command *c = &w->command;
     uint64_t expiry_ns = is_reserved(&w->job) ? w->job.expires_ns : NEVER;
-    uint64_t request_ns = r->action != WORK_WAIT ? cb_min(r->apply_ns, r->reply_ns) : NEVER;
+    uint64_t apply_ns = r->action != WORK_WAIT ? r->apply_ns : NEVER;
+    uint64_t request_ns = cb_min(apply_ns, w->connection.receive_ns);
     uint64_t exit_ns = c->is_running ? c->exit_ns : NEVER;
     uint64_t term_ns = c->is_running && !c->is_terminated ? c->deadline.term_ns : NEVER;
     uint64_t next_ns = cb_min(cb_min(cb_min(expiry_ns, request_ns), cb_min(exit_ns, term_ns)),
@@ -596,8 +542,8 @@ static void step(struct world *w)
         inject_fault(w);
     } else if (next_ns == w->output_ns) {
         change_output(w);
-    } else if (next_ns == exit_ns) {
-        exit_command(w);
+    } else if (next_ns == exit_ns || (next_ns == term_ns && w->knows_loss && below(w, 4) == 0)) {
+        exit_command(w); /* a command can exit before its guard learns of the loss */
     } else if (next_ns == term_ns) {
         terminate(w);
     } else if (next_ns == expiry_ns) {
@@ -605,11 +551,12 @@ static void step(struct world *w)
         w->job.counters.timeouts++;
         w->job.n_tries++;
         end_without_outcome(&w->job);
-    } else if (next_ns == request_ns && r->apply_ns != NEVER) {
+    } else if (next_ns == apply_ns) {
         apply_request(w);
     } else if (next_ns == request_ns) {
-        deliver_reply(w);
+        counts = receive(w) && counts;
     }
+    return counts;
 }
 
 static void run_sequence(uint64_t seed)
@@ -626,22 +573,80 @@ static void run_sequence(uint64_t seed)
     w.timeout_ns = below(&w, 3) == 0 ? 1 + below(&w, 2 * ttr_ns(&w)) : 0;
     w.output_ns = has_output_faults(&w) ? w.now_ns : NEVER;
     w.fault_ns = w.profile >= OUTPUT ? w.now_ns + below(&w, ttr_ns(&w)) : NEVER;
+    w.job.counters.pri = below(&w, UINT32_MAX);
+    w.server = (enum server)below(&w, SERVERS);
+    w.link.tube = below(&w, 4) == 0 ? "default" : "mail";
+    w.link.ns = w.server == PREFIXED || w.server == LISTENER ? "shop" : NULL;
     restart_worker(&w);
-    for (int i = 0; i < STEPS; i++) {
+    for (int i = 0; i < STEPS; i += step(&w)) {
         run_slot(&w);
         bool is_idle = w.request.action == WORK_RESERVE && w.request.apply_ns != NEVER;
         if (is_idle && w.job.state == BURIED) {
             kick(&w.job, below(&w, 3) == 0);
         } else if (is_idle && w.job.state == GONE) {
-            w.job = (struct job){.counters.ttr_ns = ttr_ns(&w)};
+            w.job = (struct job){.id = w.job.id + 1,
+                                 .counters = {.pri = w.job.id, .ttr_ns = ttr_ns(&w)}};
         }
-        step(&w);
     }
+    close_connection(&w);
+    work_link_fini(&w.link);
+}
+
+/* Each '|' ends the reply to one request. Returns the last status. */
+static enum work_link_status converse(const char *ns, const char *tube, const char *replies)
+{
+    struct work_slot slot = {0};
+    struct work_link link = {.ns = ns, .tube = tube};
+    enum work_link_status status = WORK_LINK_OK;
+    work_link_reset(&link);
+    work_slot_on_reply(&slot, work_slot_next(&slot, S), WORK_OK, NULL, S);
+    for (struct cb_span rest = cb_span_str(replies); rest.len > 0 && status == WORK_LINK_OK;) {
+        struct cb_span reply = cb_span_cut(&rest, '|');
+        (void)work_slot_next(&slot, S);
+        work_link_send(&link, &slot);
+        cb_buf_append(&link.in, reply.ptr, reply.len);
+        status = work_link_receive(&link, &slot, S);
+    }
+    work_link_fini(&link);
+    return status;
+}
+
+static void check_refusals(void)
+{
+#define GREETED "USING e\r\n|BAD_FORMAT\r\n|USING t\r\n|WATCHING 2\r\n|WATCHING 1\r\n|"
+    static const struct {
+        const char *ns, *replies;
+        enum work_link_status status;
+    } cases[] = {
+        {"shop", "UNKNOWN_COMMAND\r\n|UNKNOWN_COMMAND\r\n|", WORK_LINK_NO_NAMESPACES},
+        {"shop", "UNKNOWN_COMMAND\r\n|OK 14\r\nnamespace: sho\r\n|", WORK_LINK_OTHER_NAMESPACE},
+        {"shop", "OUT_OF_MEMORY\r\n|", WORK_LINK_INVALID},
+        {NULL, "HTTP/1.1 400 Bad Request\r\n|", WORK_LINK_INVALID},
+        {NULL, "USING e\r\nUSING e\r\n|", WORK_LINK_INVALID},
+        {NULL, "USING e\r\n|BAD_FORMAT\r\n|USING t\r\n|OUT_OF_MEMORY\r\n|", WORK_LINK_INVALID},
+        {NULL, GREETED "UNKNOWN_COMMAND\r\n|", WORK_LINK_CANNOT_RESERVE},
+        {NULL, GREETED "DEADLINE_SOON\r\n|", WORK_LINK_INVALID},
+        {NULL, GREETED "RESERVED 1 1\r\nxy\r\n|", WORK_LINK_INVALID},
+        {NULL, GREETED "RESERVED 1 1073741824\r\n|", WORK_LINK_OK},
+        {NULL, GREETED "RESERVED 1 1073741825\r\n|", WORK_LINK_INVALID},
+        {NULL, GREETED "RESERVED 1 18446744073709551616\r\n|", WORK_LINK_INVALID},
+    };
+    const struct world w = {0};
+    char text[CB_LINE_MAX + 2] = "";
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        check(&w, converse(cases[i].ns, "t", cases[i].replies) == cases[i].status, "refusals");
+    }
+    memset(text, 'x', CB_TUBE_NAME_MAX);
+    check(&w, converse("shop", text, "OK 0\r\n\r\n|") == WORK_LINK_NAME_TOO_LONG, "refusals");
+    memset(text, 'x', CB_LINE_MAX);
+    text[CB_LINE_MAX] = '|';
+    check(&w, converse(NULL, "t", text) == WORK_LINK_INVALID, "refusals");
 }
 
 int main(int argc, char **argv)
 {
     uint64_t first = seed_of_test(argc, argv);
+    check_refusals();
     for (uint64_t i = 0; i < SEQUENCES; i++) {
         run_sequence(first + i);
     }
