@@ -393,8 +393,9 @@ static void a_survey_waits_for_a_member_that_is_only_slow(void **state)
 {
     (void)state;
     make_cluster(3, 1);
-    nodes[1].trip_ms = 300;
+    nodes[1].trip_ms = 100;
     assert_true(survey(0, NODES));
+    assert_int_equal(now_ms - began_ms, 3 * 100);
     make_cluster(3, 300);
     nodes[1].is_unhealthy = true;
     nodes[1].busy_ms = 500;
