@@ -14,6 +14,8 @@
 #define SLACK_NS SECONDS(3)
 /* A leader can act on reports that are this old. */
 #define EVIDENCE_NS SECONDS(5)
+/* Leadership must have stopped moving this long after the last event. */
+#define SETTLE_NS SECONDS(240)
 #define SHORTAGE_NS SECONDS(16)
 #define EVENTS_MAX 3
 /* A pod lives long enough to report, and stays down until its report has expired. */
@@ -236,6 +238,18 @@ static bool has_old_member(const struct sim *s)
         }
     }
     return false;
+}
+
+/* A leader that hears no proxy, and no report from its old followers, assumes that it is at fault. */
+static void check_moving_leadership(struct sim *s)
+{
+    bool has_proxy = false;
+    for (const struct sim_proxy *p = s->proxies; p < s->proxies + s->options.proxies; p++) {
+        has_proxy |= p->engine != NULL;
+    }
+    if (has_proxy || !has_old_member(s) || !sim_excuse(s, SIM_EXCUSE_old_member)) {
+        sim_fail(s, "P37", "leadership keeps moving, although the firewall does not change");
+    }
 }
 
 static void check_admission(struct sim *s)
@@ -524,6 +538,10 @@ static void on_poll(void *arg)
         f->events_left--;
         make_event(s, leader);
     } else if (sim_now(s) >= f->event_ns && is_due) {
+        end(s);
+        return;
+    } else if (leader != NULL && sim_now(s) >= f->event_ns + SETTLE_NS) {
+        check_moving_leadership(s);
         end(s);
         return;
     }
