@@ -240,7 +240,7 @@ static bool has_old_member(const struct sim *s)
     return false;
 }
 
-/* A leader that hears no proxy, and no report from its old followers, assumes that it is at fault. */
+/* A leader without a proxy, and without reports from its old followers, assumes a fault. */
 static void check_moving_leadership(struct sim *s)
 {
     bool has_proxy = false;
