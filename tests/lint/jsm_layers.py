@@ -57,6 +57,14 @@ USES = {
         "edit": "an edit is no attempt that blocks a group",
         "failure": "the cause of a delay shows that a job waits for its worker",
     },
+    "move": {
+        "capacity": "a move can create a tube",
+        "expiry": "a moved job is as old as one that was put for its new time",
+        "failure": "a dead letter never moves, and a moved job is no longer a retry",
+        "group": "a move must not break the order of a group",
+        "operator": "a move in bulk counts the jobs that it skips as other operators' requests do",
+        "unique": "a job does not move to a tube in which one with its key waits",
+    },
     "namespace": {"failure": "a dead letter counts toward its origin"},
     "operator": {"unique": "a delete must not take the work of a put that has matched the job"},
     "pause": {"capacity": "a pause can create a tube"},
@@ -77,6 +85,7 @@ USES = {
     },
     "unique": {
         "capacity": "a put that replaces a job needs only the difference",
+        "edit": "only a job that has never run is debounced",
         "expiry": "an overdue job absorbs no put, and one that does gets its time again",
         "group": "in an ordered group, only the last job may absorb a put",
         "retry": "a job that absorbs a put gets its attempts again",

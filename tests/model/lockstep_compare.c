@@ -92,7 +92,7 @@ static bool same_jobs(struct diff *d, const struct jsm_job_view *a, const struct
            SAME(age_ns) && SAME(left_ns) && SAME(reserves) && SAME(timeouts) && SAME(releases) &&
            SAME(buries) && SAME(kicks) && SAME(attempts) && SAME(failure) && SAME_SPAN(origin) &&
            SAME_SPAN(extras.group) && SAME(extras.matches) && SAME(extras.has_error) &&
-           SAME(extras.edits) && SAME(extras.has_run) &&
+           SAME(extras.edits) && SAME(extras.has_run) && SAME(extras.moved_age_s) &&
            same(d, "has a place", a->extras.place != 0, b->extras.place != 0) &&
            same(d, "first due", cb_extras_due_age_ns(&a->extras, a->delay),
                 cb_extras_due_age_ns(&b->extras, b->delay)) &&

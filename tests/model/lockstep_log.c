@@ -4,6 +4,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_map.h"
 #include "common/base/cb_mem.h"
+#include "model/lockstep_move.h"
 #include "model/lockstep_policy.h"
 #include "model/lockstep_schedule.h"
 
@@ -428,7 +429,7 @@ static struct cb_command make_command(struct cb_rng *rng,
         return make_schedule_operation(rng, p, m, q.op);
     }
     if (q.op == CB_OP_JOB_DELETE || q.op == CB_OP_JOB_BURY || q.op == CB_OP_JOB_KICK ||
-        q.op == CB_OP_JOB_DELETE_REVISION) {
+        q.op == CB_OP_JOB_DELETE_REVISION || q.op == CB_OP_JOB_MOVE) {
         return make_job_operation(rng, m, q.op);
     }
     if (cb_op_specs[q.op].role == CB_ROLE_OPERATOR) {
@@ -466,6 +467,9 @@ make_request(struct cb_rng *rng, const struct lockstep_profile *p, const struct 
         number = below(rng, 100);
     }
     struct cb_command command = make_command(rng, p, m, session);
+    if (command.op >= CB_OP_MOVE && command.op <= CB_OP_JOB_MOVE) {
+        command = lockstep_move(rng, p, m, command, tube_name(below(rng, p->tubes)));
+    }
     if (cb_op_specs[command.op].role == CB_ROLE_OPERATOR) {
         return (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = command};
     }

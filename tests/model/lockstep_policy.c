@@ -68,6 +68,12 @@ void lockstep_policies(struct cb_rng *rng,
                     make_value(rng, (enum cb_policy_key)key, tubes[cb_rng_below(rng, n_tubes)]);
             }
         }
+        if (p.values[CB_POLICY_DEBOUNCE].n > 0 && cb_rng_chance(rng, 3, 4)) { /* it needs these */
+            p.values[CB_POLICY_DEBOUNCE].n = 1 + cb_rng_below(rng, 4);
+            p.values[CB_POLICY_UNIQUE] =
+                (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("a.b")};
+            p.values[CB_POLICY_ON_DUPLICATE] = (struct cb_policy_value){.is_set = true, .n = 1};
+        }
         bool is_new = true;
         for (uint32_t i = 0; i < n; i++) {
             is_new = is_new && cb_policy_compare(&all[i], &p) != 0;

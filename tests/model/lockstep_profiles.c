@@ -6,6 +6,8 @@
     [CB_OP_NAMESPACE_OPEN] = 1, [CB_OP_RESERVE_JOB_IN] = 2, [CB_OP_DELETE_IN] = 3,                 \
     [CB_OP_KICK_JOB_IN] = 2
 
+#define MOVES [CB_OP_MOVE] = 6, [CB_OP_MOVE_IN] = 1, [CB_OP_JOB_MOVE] = 6
+
 #define USUAL                                                                                      \
     .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_HALF_CLOSE] = 1, [CB_OP_CONN_CLOSE] = 3,     \
                 [CB_OP_PUT] = 30, [CB_OP_PUT_REJECTED] = 1, [CB_OP_USE] = 8,                    \
@@ -28,7 +30,7 @@
                 [CB_OP_DELETE_HERE_IF] = 3, [CB_OP_SCHEDULES_SET] = 2, [CB_OP_SCHEDULE_STEP] = 12, \
                 [CB_OP_JOB_DELETE] = 1, [CB_OP_JOB_BURY] = 1, [CB_OP_JOB_KICK] = 2,                \
                 [CB_OP_RESERVE_AGAIN] = 2, [CB_OP_GROUP_PAUSE] = 3, [CB_OP_LOAD_GROUP_PAUSE] = 1,  \
-                [CB_OP_JOB_DELETE_REVISION] = 1, NAMESPACES}
+                [CB_OP_JOB_DELETE_REVISION] = 1, NAMESPACES, MOVES}
 
 const struct lockstep_profile lockstep_profiles[] = {
     {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},
@@ -70,7 +72,7 @@ const struct lockstep_profile lockstep_profiles[] = {
                  [CB_OP_RESERVE_WITH_TIMEOUT] = 12, [CB_OP_RESERVE_JOB] = 8, [CB_OP_DELETE] = 25,
                  [CB_OP_RELEASE] = 3, [CB_OP_PAUSE_TUBE] = 1, [CB_OP_LOAD_BEGIN] = 1,
                  [CB_OP_LOAD_PAUSE] = 1, [CB_OP_LOAD_JOB] = 1, [CB_OP_POLICIES_SET] = 1,
-                 [CB_OP_PAUSE_KEPT] = 3}},
+                 [CB_OP_PAUSE_KEPT] = 3, MOVES}},
     {"resends", 3, 4, 2, 12, 60, 3, 3, 5, 12, 0, 50,
      .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 8, [CB_OP_CONN_HALF_CLOSE] = 4,
                  [CB_OP_CONN_ABORT] = 2, [CB_OP_CONN_SET] = 3, [CB_OP_PUT] = 4,
@@ -79,7 +81,7 @@ const struct lockstep_profile lockstep_profiles[] = {
                  [CB_OP_RESERVE] = 6, [CB_OP_RESERVE_WITH_TIMEOUT] = 8, [CB_OP_RESERVE_JOB] = 6,
                  [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8, [CB_OP_BURY] = 3, [CB_OP_TOUCH] = 2,
                  [CB_OP_KICK] = 2, [CB_OP_LOAD_JOB] = 1, [CB_OP_POLICIES_SET] = 1,
-                 [CB_OP_REDRIVE] = 1, [CB_OP_DELETE_HERE] = 2}},
+                 [CB_OP_REDRIVE] = 1, [CB_OP_DELETE_HERE] = 2, MOVES}},
     {"groups", 2, 6, 2, 10, 40, 4, 4, 20, 3, 0, 50, POLICIES, .has_groups = true},
     {"groups, in bulk", 2, 3, 2, 16, 40, 20, 20, 5, 6, 0, 50, .has_groups = true,
      .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 4, [CB_OP_CONN_ABORT] = 3,
@@ -89,7 +91,7 @@ const struct lockstep_profile lockstep_profiles[] = {
                  [CB_OP_RELEASE] = 8, [CB_OP_BURY_IF] = 40, [CB_OP_KICK_IF] = 8,
                  [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 10, [CB_OP_POLICIES_SET] = 2,
                  [CB_OP_REDRIVE] = 4, [CB_OP_CONN_DROP] = 3, [CB_OP_JOB_KICK] = 2,
-                 [CB_OP_GROUP_PAUSE] = 2, NAMESPACES}},
+                 [CB_OP_GROUP_PAUSE] = 2, NAMESPACES, MOVES}},
     {"groups in many tubes", 2, 6, 6, 20, 60, 4, 9, 8, 3, 0, 50, POLICIES, .has_groups = true},
 };
 /* clang-format on */

@@ -153,6 +153,8 @@ struct model_job {
     uint32_t edits;
     bool has_run;                /* before its counts were reset */
     enum cb_state editable_from; /* reserved: its state before, if that may be an edit; else 0 */
+    uint64_t granted; /* reserved: the time of a grant that an edit returns, plus 1; else 0 */
+    uint32_t moved_age_s;
     /* The model numbers versions differently, so whoever lists the job below level 8 sets these. */
     uint64_t listed_revision, listed_order;
     bool was_listed_unreserved;
@@ -279,15 +281,18 @@ struct model {
     bool is_repeated_grant;              /* during RESERVE_AGAIN, which makes no new reservation */
     uint64_t n_edits, n_edits_after_gap; /* the latter: its proxy was detached meanwhile */
     uint64_t edited_keys; /* a bit for each policy key that a tube had during an edit */
-    bool is_by_id;        /* during reserve-job, which no policy holds back */
+    uint64_t moved_keys, debounced_keys; /* the same for a move, and a put under `debounce` */
+    uint64_t n_moves, n_transfers, n_moves_in_bulk, n_refunds;
+    uint64_t n_debounced, n_debounce_limits, n_debounce_heirs;
+    bool is_by_id; /* during reserve-job, which no policy holds back */
     /* NULL, or told of each job that a closing connection holds, and if its reservation counts. */
     void (*on_closed_grant)(
         void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
     /* NULL, or told of each result when it is made: later in the same entry its session may end. */
     void (*on_answer)(void *data, uint64_t session, const struct jsm_result *r);
     void (*on_incident)(void *data, enum model_incident what, uint64_t job); /* may be NULL */
-    /* NULL, or called after each JOB_DELETE, JOB_BURY and JOB_KICK. `before` is a shallow copy of
-     * the job, or NULL if there was none. */
+    /* NULL, or called after each JOB_DELETE, JOB_BURY, JOB_KICK and JOB_MOVE. `before` is a
+     * shallow copy of the job, or NULL if there was none. */
     void (*on_job_change)(void *data,
                           const struct cb_command *q,
                           const struct model_job *before,

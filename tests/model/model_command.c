@@ -130,43 +130,14 @@ pause_tube(struct model *m, struct model_conn *c, uint64_t request, const struct
     model_pause(m, q);
 }
 
-static bool is_edit(const struct model_job *j, const struct cb_command *q)
-{
-    bool changes_priority = j->editable_from == CB_STATE_READY && q->delay == 0 && q->pri != j->pri;
-    return !j->has_error && (j->editable_from == CB_STATE_DELAYED || changes_priority);
-}
-
-static void edit(struct model *m, struct model_job *j, const struct cb_command *q)
-{
-    uint64_t delay_ns = q->delay * CB_NS_PER_S;
-    m->n_edits++;
-    m->n_edits_after_gap += j->is_blameless;
-    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
-        m->edited_keys |= (uint64_t)(model_policy(m, j->tube, key) != NULL) << key;
-    }
-    model_group_leave_state(m, j);
-    model_end_run(m, j);
-    j->pri = q->pri;
-    j->delay = q->delay;
-    j->releases++;
-    j->edits++;
-    j->due_age = cb_clamp(m->now + delay_ns - j->created, 1, CB_CLUSTER_CLOCK_MAX);
-    if (delay_ns > 0) {
-        model_group_leave_order(m, j);
-    }
-    if (!model_supersede_retry(m, j, delay_ns)) {
-        model_make_ready_or_delayed(m, j, q->delay);
-    }
-}
-
 static void
 release(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct model_job *j = model_job(m, q->id);
     bool mine = j != NULL && j->state == CB_STATE_RESERVED && j->holder == c;
     model_answer_plain(m, c, request, mine ? JSM_RELEASED : JSM_NOT_FOUND);
-    if (mine && is_edit(j, q)) {
-        edit(m, j, q);
+    if (mine && model_is_edit(j, q)) {
+        model_edit(m, j, q);
     } else if (mine) {
         if (m->level < JSM_LEVEL_OPERATOR) {
             j->due_age = q->delay * CB_NS_PER_S; /* nothing else could be stored */
@@ -236,6 +207,7 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
     }
     if (q->op == CB_OP_TOUCH && mine) {
         j->deadline = m->now + j->ttr * CB_NS_PER_S;
+        j->granted = 0;
         return JSM_TOUCHED;
     }
     return JSM_NOT_FOUND;
@@ -290,6 +262,9 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct cb
         return;
     case CB_OP_RELEASE:
         release(m, c, request, q);
+        return;
+    case CB_OP_MOVE:
+        model_move(m, c, request, q);
         return;
     case CB_OP_PAUSE_TUBE:
     case CB_OP_PAUSE_KEPT:
@@ -413,6 +388,7 @@ reserve_again(struct model *m, struct model_conn *c, uint64_t request, const str
         m->level >= JSM_LEVEL_OPERATOR && (j->request == 0 || j->request == q->position)) {
         j->request = request;
         j->deadline = m->now + j->ttr * CB_NS_PER_S;
+        j->granted = 0;
         m->is_repeated_grant = true;
         model_answer_reserved(m, j, request);
         m->is_repeated_grant = false;
@@ -485,7 +461,8 @@ static struct cb_command resolve_namespace(const struct model *m, struct cb_comm
 {
     static const enum cb_op ordinary[CB_OP_END] = {[CB_OP_RESERVE_JOB_IN] = CB_OP_RESERVE_JOB,
                                                    [CB_OP_DELETE_IN] = CB_OP_DELETE,
-                                                   [CB_OP_KICK_JOB_IN] = CB_OP_KICK_JOB};
+                                                   [CB_OP_KICK_JOB_IN] = CB_OP_KICK_JOB,
+                                                   [CB_OP_MOVE_IN] = CB_OP_MOVE};
     if (ordinary[q.op] != 0) {
         const struct model_job *j = model_job(m, q.id);
         q.id = j != NULL && model_is_in_namespace(j->tube, q.tube) ? q.id : 0;

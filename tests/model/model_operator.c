@@ -113,6 +113,7 @@ static uint64_t load_job(struct model *m, const struct model_source *s, const st
     j->open_runs = x.open_runs;
     j->edits = x.edits;
     j->has_run = x.has_run != 0;
+    j->moved_age_s = x.moved_age_s;
     j->origin = x.origin.len > 0 ? model_copy(x.origin) : (struct model_bytes){0};
     j->due_age = x.due_age_ns != 0 ? x.due_age_ns : q->delay * CB_NS_PER_S;
     model_set_key(m, j);
@@ -212,6 +213,9 @@ static struct cb_reply change_job(struct model *m, const struct cb_command *q)
     if (q->op == CB_OP_JOB_DELETE_REVISION && !has_revision(j, q->position)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
+    if (q->op == CB_OP_JOB_MOVE) {
+        return model_move_seen(m, j, q);
+    }
     if (q->op == CB_OP_JOB_DELETE || q->op == CB_OP_JOB_DELETE_REVISION) {
         j->tube->cmd_delete++;
         m->n_removed++;
@@ -268,8 +272,12 @@ static struct cb_reply operate(struct model *m, const struct cb_command *q)
         return model_schedule_operate(m, q);
     }
     if (q->op == CB_OP_JOB_DELETE || q->op == CB_OP_JOB_BURY || q->op == CB_OP_JOB_KICK ||
-        q->op == CB_OP_JOB_DELETE_REVISION) {
+        q->op == CB_OP_JOB_DELETE_REVISION ||
+        (q->op == CB_OP_JOB_MOVE && m->level >= JSM_LEVEL_MOVE)) {
         return change_and_report(m, q);
+    }
+    if (q->op == CB_OP_JOB_MOVE) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     if (q->op == CB_OP_GROUP_PAUSE) {
         return model_gate_pause(m, q);

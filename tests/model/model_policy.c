@@ -196,7 +196,7 @@ static void restart_expiry(const struct model *m, struct model_job *j)
     j->due_age = cb_max(m->now - j->created, 1);
 }
 
-static void move(struct model *m, struct model_job *j, struct cb_span to)
+void model_change_tube(struct model *m, struct model_job *j, struct cb_span to)
 {
     struct model_tube *from = j->tube;
     model_settle(m, j);
@@ -223,7 +223,7 @@ static bool dead_letter(struct model *m, struct model_job *j, uint32_t failure)
     model_forget_job(m, j->id, false);
     j->failure = failure;
     j->attempts_before = j->attempts;
-    move(m, j, target->text);
+    model_change_tube(m, j, target->text);
     model_make_ready(m, j);
     return true;
 }
@@ -333,7 +333,7 @@ struct cb_reply model_redrive(struct model *m, const struct cb_command *q)
     if (model_refuses_tube(m, to)) {
         return (struct cb_reply){.code = CB_REPLY_FULL};
     }
-    move(m, j, to);
+    model_change_tube(m, j, to);
     model_reset_counts(m, j);
     cb_free(j->origin.ptr);
     j->origin = (struct model_bytes){0};

@@ -11,6 +11,8 @@ struct put {
     uint64_t request;
     struct cb_command q;
     uint64_t delay_ns;
+    uint64_t waited; /* under `debounce`: since the first put of the jobs that it has matched */
+    bool is_debounced;
     struct cb_span group;
     uint8_t group_bytes[CB_GROUP_NAME_MAX];
     bool is_tracked, is_current;
@@ -85,6 +87,11 @@ static void create(struct model *m, struct put *p)
     j->created = cb_excess(m->now, p->q.age_ns);
     j->body = model_copy(p->q.body);
     j->due_age = j->delay * CB_NS_PER_S;
+    if (p->is_debounced) {
+        j->created = m->now - cb_max(m->now - j->created, p->waited);
+        model_restart_times(m, j, p->delay_ns);
+        m->n_debounce_heirs++;
+    }
     model_set_key(m, j);
     j->body_order = p->body_order;
     j->is_current = p->is_current;
@@ -202,11 +209,30 @@ static void merge(const struct model *m, struct put *p, const struct model_job *
     p->q.ttr = (uint32_t)cb_max(p->q.ttr, j->ttr);
 }
 
+static void merge_or_postpone(struct model *m, struct put *p, const struct model_job *j)
+{
+    const struct cb_policy_value *max = model_policy(m, p->tube, CB_POLICY_DEBOUNCE);
+    uint64_t asked_ns = p->delay_ns;
+    merge(m, p, j);
+    if (max == NULL || j->state != CB_STATE_DELAYED || !model_is_untried(j)) {
+        return;
+    }
+    uint64_t allowed_ns = cb_excess(max->n * CB_NS_PER_S, m->now - j->created);
+    p->is_debounced = true;
+    p->waited = cb_max(p->waited, m->now - j->created);
+    if (cb_min(asked_ns, allowed_ns) > p->delay_ns) {
+        p->delay_ns = cb_min(asked_ns, allowed_ns);
+        m->n_debounced++;
+        m->n_debounce_limits += allowed_ns < asked_ns;
+    }
+    m->debounced_keys |= model_keys_of(m, p->tube);
+}
+
 static void update(struct model *m, struct put *p, struct model_job *j, struct model_job *second)
 {
-    merge(m, p, j);
+    merge_or_postpone(m, p, j);
     if (second != NULL) {
-        merge(m, p, second);
+        merge_or_postpone(m, p, second);
         supersede(m, p, second);
     }
     if (is_abandoned(m, j) || model_is_in_result(m, j->id) || !has_group_of(j, p)) {
@@ -223,6 +249,9 @@ static void update(struct model *m, struct put *p, struct model_job *j, struct m
     j->pri = p->q.pri;
     j->ttr = p->q.ttr;
     j->due_age = cb_clamp(m->now + p->delay_ns - j->created, 1, CB_CLUSTER_CLOCK_MAX);
+    if (p->is_debounced) {
+        model_restart_times(m, j, p->delay_ns);
+    }
     model_forget_job(m, j->id, true);
     p->has_job = true;
     absorb(m, p, j);

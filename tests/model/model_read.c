@@ -168,6 +168,7 @@ void model_view_job(const struct model *m, const struct model_job *j, struct jsm
         .extras.has_error = j->has_error,
         .extras.edits = j->edits,
         .extras.has_run = j->has_run,
+        .extras.moved_age_s = j->moved_age_s,
         .origin = model_span(j->origin),
         .body = model_span(j->body),
     };

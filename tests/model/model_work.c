@@ -142,7 +142,7 @@ uint32_t model_runs(const struct model_job *j)
 bool model_is_untried(const struct model_job *j)
 {
     return model_runs(j) == 0 && !j->has_run && j->failure == 0 && j->timeouts == 0 &&
-           j->origin.len == 0 && cb_condition_of_body(model_span(j->body)) != CB_CONDITION_FAILED;
+           !model_is_dead_letter(j);
 }
 
 void model_reset_counts(const struct model *m, struct model_job *j)
@@ -169,6 +169,9 @@ void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *
     j->open_runs += j->key.ptr != NULL && m->level >= JSM_LEVEL_RECEIPTS;
     model_count_grant(m, j->tube);
     model_gate_count_grant(m, j);
+    bool has_rate = model_policy(m, j->tube, CB_POLICY_RATE) != NULL ||
+                    model_policy(m, j->tube, CB_POLICY_GROUP_RATE) != NULL;
+    j->granted = may_be_edit && has_rate && m->level >= JSM_LEVEL_MOVE ? m->now + 1 : 0;
     model_answer_reserved(m, j, request);
 }
 

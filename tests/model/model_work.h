@@ -129,6 +129,7 @@ bool model_key_of(const struct cb_policy_value *unique, struct cb_span body, str
 void model_set_key(const struct model *m, struct model_job *j);
 void model_expire(struct model *m, uint64_t id);
 struct cb_reply model_set_policies(struct model *m, const struct cb_command *q);
+void model_change_tube(struct model *m, struct model_job *j, struct cb_span to);
 struct cb_reply model_redrive(struct model *m, const struct cb_command *q);
 void model_policies_fini(struct model *m);
 
@@ -143,6 +144,21 @@ bool model_may_be_superseded(const struct model *m, const struct model_job *j);
 bool model_supersede_retry(struct model *m, struct model_job *j, uint64_t delay_ns);
 /* Returns the id of the job. */
 uint64_t model_put_scheduled(struct model *m, const struct cb_command *q);
+
+/* model_move.c */
+/* Returns a bit for each policy key that applies to the tube. */
+uint64_t model_keys_of(const struct model *m, const struct model_tube *t);
+bool model_is_dead_letter(const struct model_job *j);
+/* Makes the job as if it were put now with that delay. */
+void model_restart_times(const struct model *m, struct model_job *j, uint64_t delay_ns);
+bool model_is_edit(const struct model_job *j, const struct cb_command *q);
+void model_edit(struct model *m, struct model_job *j, const struct cb_command *q);
+void model_move(struct model *m,
+                struct model_conn *c,
+                uint64_t request,
+                const struct cb_command *q);
+/* `j` is as the operator saw it. */
+struct cb_reply model_move_seen(struct model *m, struct model_job *j, const struct cb_command *q);
 
 /* model_window.c: the puts that dedup-window and resend-window remember. */
 void model_remember(struct model *m,

@@ -68,6 +68,8 @@ static struct {
     uint64_t outcomes[JSM_OUTCOME_END], replies[CB_REPLY_END];
     uint64_t starved, suspended, dropped, capped;
     uint64_t edits_after_gap, edited_keys;
+    uint64_t moved_keys, transfers, moves_in_bulk, refunds;
+    uint64_t debounced_keys, debounced, debounce_limits, debounce_heirs;
     uint64_t bodies_away, results_away;
     uint64_t superseded, standbys_run, standbys_dropped;
     uint64_t late_puts, awaited, retries_superseded, resumed;
@@ -91,7 +93,8 @@ static void digest_event(void *data, const struct jsm_event *e)
                                 e->attempt,
                                 e->body.len,
                                 e->created_ns,
-                                e->pri};
+                                e->pri,
+                                e->left_ns};
     const struct cb_span parts[] = {cb_span(numbers, sizeof numbers), e->tube, e->kept_in, e->group,
                                     e->step == CB_STEP_RESERVED ? e->worker : CB_SPAN_NULL};
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
@@ -117,6 +120,14 @@ static void note_reached(const struct model *m)
     reached.capped += m->n_capped;
     reached.edits_after_gap += m->n_edits_after_gap;
     reached.edited_keys |= m->edited_keys;
+    reached.moved_keys |= m->moved_keys;
+    reached.transfers += m->n_transfers;
+    reached.moves_in_bulk += m->n_moves_in_bulk;
+    reached.refunds += m->n_refunds;
+    reached.debounced_keys |= m->debounced_keys;
+    reached.debounced += m->n_debounced;
+    reached.debounce_limits += m->n_debounce_limits;
+    reached.debounce_heirs += m->n_debounce_heirs;
     reached.gates_forgotten += m->n_gates_forgotten;
     reached.superseded += m->n_actions[CB_ACTION_SUPERSEDED] > 0;
     reached.late_puts += m->n_late_puts;
@@ -423,6 +434,11 @@ static void test_lockstep(void **state)
     assert_true(reached.capped > 0);
     assert_true(reached.edits_after_gap > 0);
     assert_int_equal(reached.edited_keys, (UINT64_C(1) << CB_POLICY_KEY_END) - 1);
+    assert_int_equal(reached.moved_keys, reached.edited_keys);
+    assert_int_equal(reached.debounced_keys, reached.edited_keys);
+    assert_true(reached.transfers > 0 && reached.moves_in_bulk > 0 && reached.refunds > 0);
+    assert_true(reached.debounced > 0 && reached.debounce_heirs > 0);
+    assert_true(reached.debounce_limits > 0);
     assert_true(reached.gates[CB_GATE_PAUSE] > 0 && reached.gates[CB_GATE_BACKOFF] > 0 &&
                 reached.gates[CB_GATE_RATE] > 0 && reached.gates_forgotten > 0);
 }

@@ -355,6 +355,7 @@ static enum hist_result expected(const struct result *x)
     case JSM_KICKED:
     case JSM_KICKED_JOB:
     case JSM_PAUSED:
+    case JSM_MOVED:
         return HIST_OK;
     case JSM_NO_JOB:
     case JSM_OUTCOME_END:
@@ -374,7 +375,8 @@ is_answer(const struct hist_record *r, const struct result *x, bool follows_dead
         return false;
     }
     if (r->op == HIST_OTHER) {
-        return x->outcome == JSM_NOT_FOUND || (x->outcome == JSM_KICKED && x->count == 0);
+        return x->outcome == JSM_NOT_FOUND || x->outcome == JSM_MOVED ||
+               (x->outcome == JSM_KICKED && x->count == 0);
     }
     switch (x->outcome) {
     case JSM_INSERTED:
@@ -404,6 +406,7 @@ is_answer(const struct hist_record *r, const struct result *x, bool follows_dead
     case JSM_WATCHING:
     case JSM_NOT_IGNORED:
     case JSM_NO_JOB:
+    case JSM_MOVED:
     case JSM_NOT_FOUND:
     case JSM_OUTCOME_END:
         break;

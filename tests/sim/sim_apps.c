@@ -32,6 +32,7 @@ static void draw_duplicates(struct sim *s, struct seen_tube *t)
         set(t, CB_POLICY_UNIQUE, 1)->text = cb_span_str(sim_one_in(s, 4) ? "" : "key");
         if (sim_one_in(s, 2)) {
             set(t, CB_POLICY_ON_DUPLICATE, 1);
+            set(t, CB_POLICY_DEBOUNCE, sim_between(s, 0, 4));
         }
     }
 }

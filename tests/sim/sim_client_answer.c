@@ -37,6 +37,9 @@ static const struct form forms[SC_KIND_COUNT][FORMS_MAX] = {
     [SC_TOUCH] = {{"TOUCHED", SC_WORD, HIST_OK}, {"NOT_FOUND", SC_WORD, HIST_NOT_FOUND}},
     [SC_KICK] = {{"KICKED", SC_NUMBER, HIST_OK}},
     [SC_KICK_JOB] = {{"KICKED", SC_WORD, HIST_OK}, {"NOT_FOUND", SC_WORD, HIST_NOT_FOUND}},
+    [SC_MOVE] = {{"MOVED", SC_WORD, HIST_OK},
+                 {"NOT_FOUND", SC_WORD, HIST_NOT_FOUND},
+                 {"INTERNAL_ERROR", SC_WORD, HIST_REJECTED}}, /* below its feature level */
     [SC_PAUSE_TUBE] = {{"PAUSED", SC_WORD, HIST_OK}, {"NOT_FOUND", SC_WORD, HIST_NOT_FOUND}},
     [SC_PEEK] = {{"FOUND", SC_BODY, HIST_OK}, {"NOT_FOUND", SC_WORD, HIST_NOT_FOUND}},
     [SC_PEEK_READY] = {{"FOUND", SC_BODY, HIST_OK}, {"NOT_FOUND", SC_WORD, HIST_NOT_FOUND}},

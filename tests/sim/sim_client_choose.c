@@ -211,12 +211,22 @@ static void choose_foreign(struct sim_client *c, uint64_t now_ns)
     }
 }
 
+static void choose_move(struct sim_client *c, uint64_t now_ns)
+{
+    uint64_t id = below(c, 3) == 0 ? c->shared->newest_delayed_id : pick_id(c);
+    int64_t pri = below(c, 2) == 0 ? -1 : (int64_t)pick_pri(c);
+    sc_send_move(c, id, pri, (int64_t)below(c, 4) - 1, now_ns);
+}
+
 static void choose_kick(struct sim_client *c, uint64_t now_ns)
 {
     uint32_t what = below(c, 100);
     if (what < 40) {
         uint32_t bound = below(c, 16) == 0 ? HUGE_NUMBER : below(c, 6);
         sc_send_kick(c, bound, now_ns);
+        if (c->shared->has_moves && sc_may_send(c)) { /* it can meet a bulk kick */
+            choose_move(c, now_ns);
+        }
     } else if (what < 65) {
         sc_send_id(c, SC_KICK_JOB, pick_id(c), now_ns);
     } else if (what < 80) {
@@ -276,6 +286,7 @@ void sc_choose(struct sim_client *c, uint64_t now_ns)
         {c->profile.weight_finish, choose_finish},
         {c->profile.weight_look, choose_look},
         {c->profile.weight_kick, choose_kick},
+        {c->shared->has_moves ? c->profile.weight_kick : 0, choose_move},
         {c->profile.weight_tubes, choose_tubes},
         {c->profile.weight_nonsense, sc_choose_nonsense},
         {c->profile.weight_leave, sc_choose_leaving},

@@ -50,6 +50,7 @@
     X(LIST_TUBES, LIST)                                                                            \
     X(LIST_USED, LIST)                                                                             \
     X(LIST_WATCHED, LIST)                                                                          \
+    X(MOVE, OTHER)                                                                                 \
     X(OTHER, OTHER)
 
 enum sc_kind {
@@ -88,6 +89,7 @@ struct sc_known {
 struct sim_client_shared {
     uint64_t flood_bytes;
     bool has_policies;     /* stats-job may have further keys */
+    bool has_moves;        /* only if no history is checked, since it cannot explain one */
     bool has_small_limits; /* watches and connections may be refused */
     bool has_bury_if; /* a bury may be made conditional on its way, and then needs no reservation */
     struct history *history;
@@ -187,6 +189,8 @@ void sc_send_put(struct sim_client *c,
 void sc_send_reserve_timeout(struct sim_client *c, uint32_t timeout_s, uint64_t now_ns);
 void sc_send_release(
     struct sim_client *c, uint64_t id, uint32_t pri, uint32_t delay_s, uint64_t now_ns);
+/* A value below 0 is sent as a dash. */
+void sc_send_move(struct sim_client *c, uint64_t id, int64_t pri, int64_t delay_s, uint64_t now_ns);
 void sc_send_bury(struct sim_client *c, uint64_t id, uint32_t pri, uint64_t now_ns);
 void sc_send_kick(struct sim_client *c, uint32_t bound, uint64_t now_ns);
 void sc_send_pause(struct sim_client *c, uint16_t tube, uint32_t delay_s, uint64_t now_ns);

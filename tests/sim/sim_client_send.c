@@ -39,6 +39,7 @@ static const char *const word_of[SC_KIND_COUNT] = {
     [SC_LIST_TUBES] = "list-tubes",
     [SC_LIST_USED] = "list-tube-used",
     [SC_LIST_WATCHED] = "list-tubes-watched",
+    [SC_MOVE] = "coolbeans-move ",
     [SC_OTHER] = "",
 };
 
@@ -180,6 +181,18 @@ void sc_send_release(
     argue(s, "%" PRIu64 " %" PRIu32 " %" PRIu32, id, pri, delay_s);
     append_line(c, s);
     struct hist_record r = {.id = id, .pri = pri, .delay_s = delay_s, .timeout = -1};
+    end(c, s, &r, now_ns);
+}
+
+void sc_send_move(struct sim_client *c, uint64_t id, int64_t pri, int64_t delay_s, uint64_t now_ns)
+{
+    struct sc_sent *s = begin(c, SC_MOVE);
+    s->id = id;
+    argue(s, "%" PRIu64, id);
+    argue(s, pri >= 0 ? " %" PRId64 : " -", pri);
+    argue(s, delay_s >= 0 ? " %" PRId64 : " -", delay_s);
+    append_line(c, s);
+    struct hist_record r = {.id = id, .timeout = -1};
     end(c, s, &r, now_ns);
 }
 

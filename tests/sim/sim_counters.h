@@ -56,6 +56,14 @@
     X(edits, "releases that only changed a job's time or priority")                                \
     X(edits_after_gap, "edits whose proxy attached again between the two commands")                \
     X(edits_with_policy, "runs with an edit in a tube that has a policy")                          \
+    X(edit_refunds, "grants that an edit returned to a rate")                                      \
+    X(moves, "moves that changed a job")                                                           \
+    X(moves_to_tubes, "of these, those to another tube")                                           \
+    X(moves_in_bulk, "moves of a job that a bulk operation had made ready")                        \
+    X(moves_refused, "moves that an ordered group or a waiting key prevented")                     \
+    X(debounced, "puts that postponed a job")                                                      \
+    X(debounce_limits, "of these, those that its limit cut short")                                 \
+    X(debounce_heirs, "jobs that inherited that limit")                                            \
     X(gate_pauses, "groups that an operator paused")                                               \
     X(gate_backoffs, "releases that made a group back off")                                        \
     X(gate_rates, "reservations that reached a group's rate")                                      \

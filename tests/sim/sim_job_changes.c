@@ -1,4 +1,4 @@
-/* An operator who lists jobs, and later deletes, buries or kicks them through the leader.
+/* An operator who lists jobs, and later deletes, buries, kicks or moves them through the leader.
  *
  * D14: such a change applies only to the job as listed. At feature level 7 the leader compares
  * revisions, so the oracle cannot see a mistake there. This file therefore compares each
@@ -8,9 +8,11 @@
 #include "common/base/cb_map.h"
 #include "common/base/cb_mem.h"
 #include "model/lockstep_policy.h"
+#include "sim/sim_client_internal.h"
 #include "sim/sim_faults_internal.h"
 
 #define CALL_MAX 4
+#define MOVE_TUBES 4
 
 struct change {
     struct cb_command command;
@@ -57,12 +59,41 @@ static bool is_as_listed(const struct change *c, const struct model_job *j)
            (j->state != CB_STATE_RESERVED || j->reserves == c->listed.reserves);
 }
 
+/* A waiting worker may have reserved the job since. */
+static void check_move(struct sim *s, const struct change *c, const struct model_job *before)
+{
+    const struct cb_command *q = &c->command;
+    const struct model *m = sim_oracle_model(s->oracle);
+    const struct model_job *after = model_job(m, q->id);
+    if (before->reserves != c->listed.reserves) {
+        fail(s, q, "was applied, although the job had run");
+    }
+    if (after == NULL) {
+        fail(s, q, "deleted it");
+    }
+    bool is_later = (q->count & CB_MOVE_TIME) != 0 && q->position > m->now;
+    if ((q->note.len > 0 && !cb_span_eq(model_span(after->tube->name), q->note)) ||
+        after->pri != ((q->count & CB_MOVE_PRIORITY) != 0 ? q->pri : before->pri) ||
+        (is_later && (after->state != CB_STATE_DELAYED || after->deadline != q->position))) {
+        fail(s, q, "succeeded, but the job has other values");
+    }
+    if (after->reserves != before->reserves + (after->state == CB_STATE_RESERVED) ||
+        after->releases != before->releases || after->attempts != before->attempts ||
+        after->kicks != before->kicks) {
+        fail(s, q, "changed its counts");
+    }
+}
+
 static void check_done(struct sim *s, const struct change *c, const struct model_job *before)
 {
     const struct cb_command *q = &c->command;
     const struct model_job *after = model_job(sim_oracle_model(s->oracle), q->id);
     if (!is_as_listed(c, before)) {
         fail(s, q, "was applied, although the job had changed");
+    }
+    if (q->op == CB_OP_JOB_MOVE) {
+        check_move(s, c, before);
+        return;
     }
     if (c->revision != 0 && has_newer_put(c, before)) {
         fail(s, q, "took the work of a put that came after its revision");
@@ -114,6 +145,8 @@ void sim_job_changes_applied(void *data,
     s->counters.operator_refused += reply->code != CB_REPLY_DONE;
     if (reply->code == CB_REPLY_DONE) {
         check_done(s, c, before);
+    } else if (q->op == CB_OP_JOB_MOVE) {
+        s->counters.moves_refused += reply->count != CB_MOVE_CHANGED;
     } else if (q->count != c->command.count) {
         check_leader_refusal(s, c, before);
     } else if (q->op == CB_OP_JOB_DELETE_REVISION && is_as_listed(c, before)) {
@@ -237,6 +270,56 @@ static bool has_key(const struct model *m, const struct model_job *j)
     return j->key.ptr != NULL;
 }
 
+static bool is_waiting(const struct model *m, const struct model_job *j)
+{
+    (void)m;
+    return j->state == CB_STATE_READY || j->state == CB_STATE_DELAYED;
+}
+
+/* Applications expect each job in the tube of its put. */
+static void add_moves(struct call *c)
+{
+    struct sim *s = c->sim;
+    const struct model *m = sim_oracle_model(s->oracle);
+    uint32_t flags = CB_SEEN_RESERVES | (uint32_t)sim_between(s, 0, 3) * CB_MOVE_PRIORITY;
+    uint64_t due_ns = m->now + sim_between(s, 0, SECONDS(2));
+    uint16_t to = (uint16_t)sim_between(s, 0, s->options.has_apps ? 0 : MOVE_TUBES);
+    for (uint64_t n = sim_between(s, 1, CALL_MAX); n > 0; n--) {
+        add_job(c, lockstep_pick_job(&s->rng, m, sim_one_in(s, 2) ? has_key : is_waiting));
+    }
+    for (struct change *change = c->changes; change < c->changes + c->n; change++) {
+        change->command.count |= flags;
+        change->command.pri = (uint32_t)sim_between(s, 0, 9);
+        change->command.position = due_ns;
+        if (to > 0) {
+            (void)sc_tube_number(s->shared, to - 1); /* so that the drain visits it */
+            change->command.note = cb_span_str(sc_tube_name(s->shared, to - 1));
+        }
+    }
+}
+
+static void send_later(struct call *c)
+{
+    struct sim *s = c->sim;
+    /* A prompt can outlast the leader that listed the jobs. */
+    uint64_t delay_ns = sim_one_in(s, 3) ? sim_between(s, 0, SECONDS(3)) : sim_latency(s);
+    sim_at(s, sim_now(s) + delay_ns, send_call, c);
+}
+
+static void on_move_tick(void *arg)
+{
+    struct sim *s = arg;
+    if (!sim_is_safety(s)) {
+        return;
+    }
+    struct call *c = call_create(s, CB_OP_JOB_MOVE, false);
+    if (c != NULL) {
+        add_moves(c);
+        send_later(c);
+    }
+    sim_at(s, sim_now(s) + sim_between(s, 0, SECONDS(1)), on_move_tick, s);
+}
+
 static void on_tick(void *arg)
 {
     static const enum cb_op ops[] = {CB_OP_JOB_DELETE, CB_OP_JOB_BURY, CB_OP_JOB_KICK};
@@ -250,9 +333,7 @@ static void on_tick(void *arg)
         for (uint64_t n = sim_between(s, 1, CALL_MAX); n > 0; n--) {
             add_job(c, lockstep_pick_job(&s->rng, sim_oracle_model(s->oracle), has_key));
         }
-        /* A prompt can outlast the leader that listed the jobs. */
-        uint64_t delay_ns = sim_one_in(s, 3) ? sim_between(s, 0, SECONDS(3)) : sim_latency(s);
-        sim_at(s, sim_now(s) + delay_ns, send_call, c);
+        send_later(c);
     }
     sim_at(s, sim_now(s) + sim_between(s, 0, SECONDS(2)), on_tick, s);
 }
@@ -275,10 +356,14 @@ void sim_job_changes_race(struct sim *s, struct cb_span body)
     }
 }
 
-/* The history's check and the applications cannot explain a change that no client has sent. */
+/* The history's check cannot explain a change that no client has sent. The applications' checks
+ * must hold beside moves. */
 void sim_job_changes_start(struct sim *s)
 {
     if (s->options.has_policies) {
         sim_at(s, sim_now(s), on_tick, s);
+    }
+    if (s->options.has_policies || (s->options.has_apps && s->options.seed % 2 == 0)) {
+        sim_at(s, sim_now(s), on_move_tick, s);
     }
 }

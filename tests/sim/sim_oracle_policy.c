@@ -113,8 +113,10 @@ void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r)
         n_reserved += other->tube == j->tube && other->state == CB_STATE_RESERVED;
     }
     if (j != NULL && r->outcome == JSM_RESERVED && !m->is_repeated_grant) {
-        check_grant(o, j, n_reserved);
-        check_gate(o, j);
+        if (j->granted == 0) { /* else an edit may return its grant */
+            check_grant(o, j, n_reserved);
+            check_gate(o, j);
+        }
     } else if (j != NULL && j->state == 0 && !replaces) { /* a put that has created it */
         check_limit(o, j, CB_POLICY_MAX_JOBS, n_jobs);
         check_limit(o, j, CB_POLICY_MAX_BYTES, n_bytes);

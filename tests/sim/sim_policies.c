@@ -83,11 +83,15 @@ static void encode_long_periods(struct cb_buf *out)
 /* Random policies rarely let a put change a job's revision. */
 static void encode_updates(struct sim *s, struct cb_buf *out)
 {
-    const struct cb_policy p = {
+    struct cb_policy p = {
         .pattern = cb_span_str("*"),
         .values = {[CB_POLICY_UNIQUE] = {.is_set = true, .n = 1},
                    [CB_POLICY_ON_DUPLICATE] = {.is_set = true, .n = 1},
                    [CB_POLICY_RESEND_WINDOW] = {.is_set = true, .n = sim_between(s, 0, 2)}}};
+    if (sim_oracle_model(s->oracle)->level >= JSM_LEVEL_MOVE && sim_one_in(s, 2)) {
+        p.values[CB_POLICY_DEBOUNCE] =
+            (struct cb_policy_value){.is_set = true, .n = sim_between(s, 1, 4)};
+    }
     cb_policy_encode(out, &p);
 }
 
@@ -260,6 +264,7 @@ void sim_policies_start(struct sim *s)
     }
     if (s->options.has_policies || s->options.has_apps) {
         s->shared->has_policies = true;
+        s->shared->has_moves = s->options.has_policies;
         s->shared->has_small_limits = s->options.has_small_limits;
         sim_at(s, sim_now(s), on_tick, s);
     }
@@ -301,6 +306,13 @@ void sim_policies_end(struct sim *s)
     s->counters.edits += sim_oracle_model(s->oracle)->n_edits;
     s->counters.edits_after_gap += sim_oracle_model(s->oracle)->n_edits_after_gap;
     s->counters.edits_with_policy += sim_oracle_model(s->oracle)->edited_keys != 0;
+    s->counters.edit_refunds += sim_oracle_model(s->oracle)->n_refunds;
+    s->counters.moves += sim_oracle_model(s->oracle)->n_moves;
+    s->counters.moves_to_tubes += sim_oracle_model(s->oracle)->n_transfers;
+    s->counters.moves_in_bulk += sim_oracle_model(s->oracle)->n_moves_in_bulk;
+    s->counters.debounced += sim_oracle_model(s->oracle)->n_debounced;
+    s->counters.debounce_limits += sim_oracle_model(s->oracle)->n_debounce_limits;
+    s->counters.debounce_heirs += sim_oracle_model(s->oracle)->n_debounce_heirs;
     s->counters.policy_throttles += n[CB_ACTION_THROTTLED];
     n = sim_oracle_model(s->oracle)->n_closings;
     s->counters.gate_pauses += n[CB_GATE_PAUSE];

@@ -183,6 +183,8 @@ static const struct {
     {"reserve-job-in", CB_OP_RESERVE_JOB_IN, "in"},
     {"delete-in", CB_OP_DELETE_IN, "in"},
     {"kick-job-in", CB_OP_KICK_JOB_IN, "in"},
+    {"move", CB_OP_MOVE, "iPD"},
+    {"move-in", CB_OP_MOVE_IN, "iPDn"},
     {"pause-tube", CB_OP_PAUSE_TUBE, "nd"},
     {"coolbeans-pause", CB_OP_PAUSE_KEPT, "nd"},
 };
@@ -198,6 +200,13 @@ static void set_field(struct jsm_script *s, struct cb_command *q, char field, in
         break;
     case 'd':
         q->delay = (uint32_t)jsm_script_number(s, i);
+        break;
+    case 'P':
+    case 'D':
+        if (strcmp(jsm_script_word(s, i), "-") != 0) {
+            q->count |= field == 'P' ? CB_MOVE_PRIORITY : CB_MOVE_TIME;
+            *(field == 'P' ? &q->pri : &q->delay) = (uint32_t)jsm_script_number(s, i);
+        }
         break;
     case 't':
         q->ttr = (uint32_t)jsm_script_number(s, i);

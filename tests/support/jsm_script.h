@@ -7,6 +7,7 @@
  *   c1> late 5 10 0 60 body              PUT_LATE, by up to 5 s; arrived: CONN_ARRIVED of all puts
  *   c1> drop; c1> drop-undelivered       the proxy closes it
  *   c1> reserve-again 1 2                the job, and the request that reserved it
+ *   c1> move 1 - 60                      id pri delay; move-in also has a namespace
  *   c1> error 1 text                     JOB_ERROR
  *   c1> put-received 1                   the receipt of a put of an earlier session
  *   c1< RESERVED 1 body                  the next answer of c1, `-` when there is none

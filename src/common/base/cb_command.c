@@ -47,7 +47,8 @@ static bool are_texts_valid(const struct cb_command *c)
         struct cb_extras extras;
         return cb_extras_decode(c->extras, &extras);
     }
-    return c->op != CB_OP_REDRIVE || c->note.len == 0 || cb_tube_name_is_valid(c->note);
+    bool has_target = c->op == CB_OP_REDRIVE || c->op == CB_OP_JOB_MOVE;
+    return !has_target || c->note.len == 0 || cb_tube_name_is_valid(c->note);
 }
 
 static bool is_in_range(const struct cb_command *c)

@@ -51,6 +51,16 @@ static inline bool cb_op_is_put(uint32_t op)
 /* Another such bit: the job must have `reserves` in any state, so it has not run since it was seen.
  * It has no effect below feature level 9. */
 #define CB_SEEN_RESERVES (1U << (CB_STATE_BURIED + 1))
+/* The bits of `count` in a move. Without one, the job keeps that value. */
+#define CB_MOVE_PRIORITY (CB_SEEN_RESERVES << 1)
+#define CB_MOVE_TIME (CB_SEEN_RESERVES << 2)
+
+/* Why a JOB_MOVE was refused. */
+enum cb_move_refusal {
+    CB_MOVE_CHANGED,   /* the job is not as it was seen, or is not waiting */
+    CB_MOVE_ORDERED,   /* it would leave an ordered group */
+    CB_MOVE_KEY_WAITS, /* its unique key waits in the new tube, which has on-duplicate=update */
+};
 
 /* Fields that the operation does not have are 0. */
 struct cb_command {

@@ -20,6 +20,13 @@ enum cb_step {
     CB_STEP_END
 };
 
+/* Returns true if the step gives the job a tube. A move has a text only if it does. */
+static inline bool cb_step_sets_tube(uint32_t step, bool has_text)
+{
+    return step == CB_STEP_DEAD_LETTERED || step == CB_STEP_REDRIVEN ||
+           (step == CB_STEP_MOVED && has_text);
+}
+
 /* Returns true if the job no longer exists after this step. */
 static inline bool cb_step_is_last(uint32_t step)
 {

@@ -44,6 +44,9 @@ static const struct wire_field step_fields[] = {
     [4] = WIRE_SPAN(wire_step, text, CB_HISTORY_TEXT_MAX),
     [5] = WIRE_SPAN(wire_step, worker, CB_ADDRESS_MAX),
     [6] = WIRE_SPAN(wire_step, host, CB_ADDRESS_MAX),
+    [7] = WIRE_FIELD(wire_step, is_move),
+    [8] = WIRE_FIELD(wire_step, priority),
+    [9] = WIRE_FIELD(wire_step, left_ms),
 };
 static const struct wire_table step = WIRE_TABLE(history_step, step_fields, NULL);
 

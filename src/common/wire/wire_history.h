@@ -20,6 +20,9 @@ struct wire_step {
     uint32_t attempt;
     uint64_t at_ms;
     struct cb_span text, worker, host;
+    bool is_move; /* a move or the release of an edit, which have the next two */
+    uint32_t priority;
+    uint64_t left_ms;
 };
 
 struct wire_record {

@@ -167,6 +167,7 @@ static const struct wire_field tube_page_fields[] = {
     [6] = WIRE_LIST(wire_tube_page, blocked_groups, n_blocked_groups, .table = &group_row),
     [7] = WIRE_FIELD(wire_tube_page, tracks_flow),
     [8] = WIRE_LIST(wire_tube_page, closed_groups, n_closed_groups, .table = &group_row),
+    [9] = WIRE_FIELD(wire_tube_page, clock_ns),
 };
 static const struct wire_table tube_page = WIRE_TABLE(tube_page, tube_page_fields, NULL);
 

@@ -35,7 +35,9 @@ void history_batch_add_event(struct cb_buf *batch,
                                 .attempt = e->attempt,
                                 .pri = e->pri,
                                 .size = (uint32_t)e->body.len,
-                                .is_only_edited = e->is_only_edited};
+                                .is_only_edited = e->is_only_edited,
+                                .is_move = e->is_move,
+                                .left_ms = e->left_ns / CB_NS_PER_MS};
     for (size_t i = 0; i < HISTORY_TEXT_END; i++) {
         item.lens[i] = (uint16_t)cb_min(texts[i].len, CB_HISTORY_TEXT_MAX);
     }

@@ -39,7 +39,8 @@ struct history_item {
             uint64_t created_ns;
             uint64_t share; /* history_share of its namespace */
             uint32_t attempt, pri, size;
-            bool is_only_edited;
+            bool is_only_edited, is_move;
+            uint64_t left_ms;
         };
     };
 };
@@ -52,6 +53,11 @@ void history_batch_add_mark(struct cb_buf *batch, struct history_mark mark, bool
 /* Takes the first item off `rest`. Returns NULL at the end. */
 struct history_item *history_batch_next(struct cb_span *rest);
 struct cb_span history_item_text(const struct history_item *item, enum history_text which);
+
+static inline bool history_item_sets_tube(const struct history_item *item)
+{
+    return cb_step_sets_tube(item->step, item->lens[HISTORY_TEXT] > 0);
+}
 
 /* Returns the number under which a namespace's records are counted; 0 for an empty name. */
 static inline uint64_t history_share(struct cb_span ns)

@@ -30,7 +30,7 @@ void history_collector_fini(struct history_collector *c)
 static bool needs_body(const struct history_collector *c, const struct jsm_event *e)
 {
     return e->step == CB_STEP_PUT || e->step == CB_STEP_RESTORED || e->step == CB_STEP_UPDATED ||
-           e->step == CB_STEP_DEAD_LETTERED || e->step == CB_STEP_REDRIVEN ||
+           cb_step_sets_tube(e->step, e->text.len > 0) ||
            (cb_step_is_last(e->step) && e->id < c->bodies_below_id);
 }
 

@@ -46,7 +46,7 @@ static bool hide_steps_outside(struct cb_span ns, struct wire_record *f)
     for (uint32_t i = 0; i < f->n_steps; i++) {
         const struct wire_step s = f->steps[i];
         bool was_outside = is_outside;
-        if (s.kind == CB_STEP_DEAD_LETTERED || s.kind == CB_STEP_REDRIVEN) {
+        if (cb_step_sets_tube(s.kind, s.text.len > 0)) {
             is_outside = !cb_namespace_contains(ns, s.text);
         } else if (cb_step_is_last(s.kind)) {
             is_outside = false; /* only a job that has ended inside is shown */

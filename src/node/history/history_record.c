@@ -39,7 +39,7 @@ static bool is_by_last_worker(const struct wire_record *f, const struct history_
 
 static void add_step(struct wire_record *f, const struct history_item *e)
 {
-    bool moves = e->step == CB_STEP_DEAD_LETTERED || e->step == CB_STEP_REDRIVEN;
+    bool moves = history_item_sets_tube(e);
     bool is_own_delete = e->step == CB_STEP_DELETED_BY_OTHER && is_by_last_worker(f, e);
     const struct wire_step step = {.kind = is_own_delete ? CB_STEP_DELETED : e->step,
                                    .attempt = e->attempt,
@@ -47,7 +47,10 @@ static void add_step(struct wire_record *f, const struct history_item *e)
                                    .text =
                                        history_item_text(e, moves ? HISTORY_TUBE : HISTORY_TEXT),
                                    .worker = history_item_text(e, HISTORY_WORKER),
-                                   .host = history_item_text(e, HISTORY_HOST)};
+                                   .host = history_item_text(e, HISTORY_HOST),
+                                   .is_move = e->is_move,
+                                   .priority = e->is_move ? e->pri : 0,
+                                   .left_ms = e->left_ms};
     wire_record_insert(f, f->n_steps, &step);
     if (e->step == CB_STEP_ERROR) {
         cut_old_errors(f);
@@ -84,12 +87,12 @@ static void describe_job(struct history_record *r, const struct history_item *e)
     r->share = e->share;
 }
 
-/* Returns true if a redrive brings error texts from outside into a namespace. Without `keep`, the
- * record lacks the job's move, by which a query would hide them from the team. */
+/* Returns true if a redrive or a move brings error texts from outside into a namespace. Without
+ * `keep`, the record lacks that step, by which a query would hide them from the team. */
 static bool imports_errors(const struct history_record *r, const struct history_item *e)
 {
     struct cb_span ns = cb_namespace_of(history_item_text(e, HISTORY_TUBE));
-    return e->step == CB_STEP_REDRIVEN && r->kept_in.len == 0 &&
+    return (e->step == CB_STEP_REDRIVEN || e->step == CB_STEP_MOVED) && r->kept_in.len == 0 &&
            !cb_namespace_contains(ns, r->fields.tube);
 }
 

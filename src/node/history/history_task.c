@@ -198,7 +198,7 @@ static void store_job(struct history_store *s, const struct history_item *const 
             history_apply_keep(s, &r, history_place_ms(s));
         }
         history_record_apply(&r, events[i]);
-        if (events[i]->step == CB_STEP_DEAD_LETTERED || events[i]->step == CB_STEP_REDRIVEN) {
+        if (history_item_sets_tube(events[i])) {
             history_follow_move(db, &r);
         }
     }

@@ -44,7 +44,8 @@ static void propose(struct jobs_admin *a, struct rpc_call *call, const struct wi
     cb_buf_append(&why, "", 1);
     switch (result) {
     case PROPOSER_CALL_TAKEN:
-        jobs_audit(call, proposer_machine(a->proposer), m->commands, m->n);
+        jobs_audit(call, proposer_machine(a->proposer), proposer_clock_tell(a->proposer).now_ns,
+                   m->commands, m->n);
         cb_list_push_back(&a->calls, &p->link);
         p = NULL;
         break;

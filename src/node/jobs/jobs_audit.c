@@ -6,6 +6,7 @@
 
 #include "common/base/cb_caps.h"
 #include "common/base/cb_group.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_policy.h"
 #include "common/base/cb_schedule.h"
 #include "common/base/cb_tube_name.h"
@@ -25,6 +26,7 @@ static const char *const actions[CB_OP_END] = {[CB_OP_RAISE_NEXT_ID] = "raise-ne
                                                [CB_OP_JOB_DELETE_REVISION] = "delete",
                                                [CB_OP_JOB_BURY] = "bury",
                                                [CB_OP_JOB_KICK] = "kick",
+                                               [CB_OP_JOB_MOVE] = "move",
                                                [CB_OP_TUBE_PAUSE] = "pause",
                                                [CB_OP_GROUP_PAUSE] = "pause-group",
                                                [CB_OP_NAMESPACE_CAPS] = "set-caps"};
@@ -42,12 +44,19 @@ static bool is_forced(const struct cb_command *c)
            (c->count & JSM_STATE_BIT(CB_STATE_RESERVED)) != 0;
 }
 
+static bool move_alike(const struct cb_command *a, const struct cb_command *b)
+{
+    return ((a->count ^ b->count) & (CB_MOVE_PRIORITY | CB_MOVE_TIME)) == 0 && a->pri == b->pri &&
+           a->position == b->position;
+}
+
 /* A line takes all but its targets from its first operation, which must not hide another. */
 static bool share_a_line(const struct cb_command *a, const struct cb_command *b)
 {
     return action_of(a) == action_of(b) && cb_span_eq(a->tube, b->tube) &&
            cb_span_eq(a->note, b->note) && a->delay == b->delay && is_forced(a) == is_forced(b) &&
-           (a->op != CB_OP_GROUP_PAUSE || cb_span_eq(a->body, b->body));
+           (a->op != CB_OP_GROUP_PAUSE || cb_span_eq(a->body, b->body)) &&
+           (a->op != CB_OP_JOB_MOVE || move_alike(a, b));
 }
 
 /* Names and patterns have neither spaces nor quotes. */
@@ -186,9 +195,24 @@ static uint32_t add_range(struct names *list, const struct cb_command *c, uint32
     return len;
 }
 
+static void put_move(struct cb_buf *line, const struct cb_command *c, uint64_t now_ns)
+{
+    put_field(line, "to", c->note);
+    if ((c->count & CB_MOVE_PRIORITY) != 0) {
+        cb_buf_printf(line, " priority=%" PRIu32, c->pri);
+    }
+    if ((c->count & CB_MOVE_TIME) != 0) {
+        uint64_t left_ms = cb_excess(c->position, now_ns) / CB_NS_PER_MS;
+        cb_buf_printf(line, " seconds=%" PRIu64, (left_ms + 500) / 1000);
+    }
+}
+
 /* Returns how many of the commands the line covers. */
-static uint32_t
-log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_command *c, uint32_t n)
+static uint32_t log_run(const struct rpc_call *call,
+                        const struct jsm *m,
+                        uint64_t now_ns,
+                        const struct cb_command *c,
+                        uint32_t n)
 {
     struct cb_buf line = CB_BUF_NULL;
     struct names list = {0};
@@ -202,6 +226,9 @@ log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_comman
     }
     put_field(&line, "tube", c->op != CB_OP_NAMESPACE_CAPS ? c->tube : CB_SPAN_NULL);
     put_field(&line, "to", c->op == CB_OP_REDRIVE ? c->note : CB_SPAN_NULL);
+    if (c->op == CB_OP_JOB_MOVE) {
+        put_move(&line, c, now_ns);
+    }
     if (c->op == CB_OP_GROUP_PAUSE) {
         char group[CB_GROUP_NAME_MAX + 1] = "";
         memcpy(group, c->body.ptr, c->body.len);
@@ -224,6 +251,7 @@ log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_comman
 
 void jobs_audit(const struct rpc_call *call,
                 const struct jsm *m,
+                uint64_t now_ns,
                 const struct cb_command *commands,
                 uint32_t n)
 {
@@ -233,7 +261,7 @@ void jobs_audit(const struct rpc_call *call,
             end++;
         }
         while (action_of(c) != NULL && first < end) {
-            first += log_run(call, m, &commands[first], end - first);
+            first += log_run(call, m, now_ns, &commands[first], end - first);
         }
     }
 }

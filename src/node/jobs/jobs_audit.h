@@ -9,9 +9,10 @@
 #include "node/jsm/jsm.h"
 
 /* Writes one line for each run of the same operation on one tube. Call it before they are
- * applied. */
+ * applied. `now_ns` is the cluster clock. */
 void jobs_audit(const struct rpc_call *call,
                 const struct jsm *m,
+                uint64_t now_ns,
                 const struct cb_command *commands,
                 uint32_t n);
 

@@ -157,7 +157,11 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
                         struct cb_buf *out)
 {
     struct wire_tube_page page = {
-        .next_id = jsm_read_next_id(r->machine), .tracks_failures = true, .tracks_flow = true};
+        .next_id = jsm_read_next_id(r->machine),
+        .clock_ns = jsm_stamp_ns(r->machine) + r->elapsed_ns,
+        .tracks_failures = true,
+        .tracks_flow = true,
+    };
     if (q->with_recent) { /* on every page, because a tube can end between two */
         struct recent_tubes recent = {&page, cb_span_str(q->tube), ns};
         jsm_list_recent_tubes(r->machine, r->elapsed_ns, add_recent_tube, &recent);

@@ -358,6 +358,9 @@ static bool translate(
         return enter(call, ns, &c->tube, call->names[i][0]);
     case CB_OP_REDRIVE:
         return translate_tube(call, m, ns, i) && translate_target(call, m, ns, i);
+    case CB_OP_JOB_MOVE:
+        return enter(call, ns, &c->tube, call->names[i][0]) &&
+               (c->note.len == 0 || enter(call, ns, &c->note, call->names[i][1]));
     case CB_OP_POLICIES_SET:
         return is_alone ? translate_policies(call, m, ns, c) : fail(call, alone);
     case CB_OP_SCHEDULES_SET:

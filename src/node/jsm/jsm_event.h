@@ -14,7 +14,7 @@ struct jsm_event {
     uint64_t id;
     uint64_t now_ns;
     uint32_t attempt;    /* the job's reserves; of an error, when its worker got the job */
-    struct cb_span text; /* of an error; of a put, the name of its schedule */
+    struct cb_span text; /* of an error; of a put, its schedule; of a move, its new tube if any */
     /* As in cb_peer.h: of a reserve or an error, and of a delete by another client. */
     struct cb_span worker, host;
 
@@ -27,6 +27,8 @@ struct jsm_event {
     uint64_t created_ns;
     uint32_t pri;
     bool is_only_edited; /* all its reservations were edits, so it has had no worker */
+    bool is_move;        /* a move, or the release of an edit... */
+    uint64_t left_ns;    /* ...and the time until the job is due */
 };
 
 typedef void (*jsm_event_fn)(void *data, const struct jsm_event *event);

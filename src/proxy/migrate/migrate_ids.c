@@ -5,7 +5,9 @@
  *     above beanstalkd's highest    the cluster's job
  *     any other id                  ambiguous: both servers may have issued it */
 #include <inttypes.h>
+#include <stdio.h>
 
+#include "common/base/cb_command.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_types.h"
 #include "proxy/migrate/migrate_internal.h"
@@ -150,11 +152,22 @@ const char *migrate_wanted_state(const struct bs_command *c)
     return names[c->state];
 }
 
+static void format_value(char out[static 11], bool is_given, uint32_t value)
+{
+    (void)snprintf(out, 11, is_given ? "%" PRIu32 : "-", value);
+}
+
 static bool send_command(struct beanstalk *to, const struct bs_command *c, uint64_t id)
 {
     struct cb_span verb = bs_word_name(c->op);
     if (c->op == BS_OP_RELEASE) {
         return beanstalk_ask(to, "release %" PRIu64 " %u %u", id, c->pri, c->delay_s);
+    }
+    if (c->op == BS_OP_MOVE) {
+        char pri[11], delay[11];
+        format_value(pri, (c->count & CB_MOVE_PRIORITY) != 0, c->pri);
+        format_value(delay, (c->count & CB_MOVE_TIME) != 0, c->delay_s);
+        return beanstalk_ask(to, "%.*s %" PRIu64 " %s %s", TEXT(verb), id, pri, delay);
     }
     if (c->op == BS_OP_BURY) {
         return beanstalk_ask(to, "bury %" PRIu64 " %u", id, c->pri);
@@ -192,6 +205,9 @@ run_on(struct migrate_relay *r, struct beanstalk *server, const struct bs_comman
     if (is_old && (!migrate_need_old(r) || (r->is_peek_stale && id == r->peeked_old_id))) {
         return false;
     }
+    if (is_old && c->op == BS_OP_MOVE) { /* beanstalkd cannot, so this only looks for the job */
+        return beanstalk_ask(server, "stats-job %" PRIu64, id);
+    }
     if (!(is_old && migrate_wanted_state(c) != NULL ? send_conditional(server, c, id)
                                                     : send_command(server, c, id))) {
         return false;
@@ -204,10 +220,22 @@ run_on(struct migrate_relay *r, struct beanstalk *server, const struct bs_comman
     return true;
 }
 
+/* Passes on the reply to run_on. */
+static bool reply_from(struct migrate_relay *r,
+                       struct beanstalk *server,
+                       const struct bs_command *c,
+                       uint64_t id)
+{
+    if (server == &r->old && c->op == BS_OP_MOVE && !beanstalk_said(server, "NOT_FOUND")) {
+        return migrate_reply_line(r, "INTERNAL_ERROR");
+    }
+    return migrate_reply_with_offset(r, server, c->id - id);
+}
+
 static bool
 serve_on(struct migrate_relay *r, struct beanstalk *server, const struct bs_command *c, uint64_t id)
 {
-    return run_on(r, server, c, id) && migrate_reply_with_offset(r, server, c->id - id);
+    return run_on(r, server, c, id) && reply_from(r, server, c, id);
 }
 
 /* `migrate finish` loads a job into the cluster before it deletes it from beanstalkd. The cluster
@@ -228,7 +256,7 @@ static bool serve_movable(struct migrate_relay *r, const struct bs_command *c, u
         return false;
     }
     return beanstalk_said(&r->old, "NOT_FOUND") ? serve_on(r, &r->cluster, c, id)
-                                                : migrate_reply_with_offset(r, &r->old, c->id - id);
+                                                : reply_from(r, &r->old, c, id);
 }
 
 static bool may_be_old(const struct migrate_shared *s, struct range range, uint64_t id)
@@ -242,7 +270,8 @@ static bool may_be_old(const struct migrate_shared *s, struct range range, uint6
 /* The other commands only read a job, or require that this client has reserved it. */
 static bool changes_any_job(enum bs_op op)
 {
-    return op == BS_OP_DELETE || op == BS_OP_KICK_JOB || op == BS_OP_RESERVE_JOB;
+    return op == BS_OP_DELETE || op == BS_OP_KICK_JOB || op == BS_OP_RESERVE_JOB ||
+           op == BS_OP_MOVE;
 }
 
 /* Returns whether the client got an ambiguous id from the cluster. */

@@ -22,6 +22,7 @@ static serve_fn *route(const struct bs_command *c)
         [BS_OP_BURY] = migrate_serve_by_id,
         [BS_OP_BURY_IF] = migrate_serve_by_id,
         [BS_OP_KICK_JOB] = migrate_serve_by_id,
+        [BS_OP_MOVE] = migrate_serve_by_id,
         [BS_OP_TOUCH] = migrate_serve_by_id,
         [BS_OP_STATS_JOB] = migrate_serve_by_id,
         [BS_OP_PEEK_READY] = migrate_serve_peek,

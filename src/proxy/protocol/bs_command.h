@@ -28,7 +28,7 @@ struct bs_command {
     uint32_t ttr_s;      /* put; at least 1 */
     uint32_t body_len;   /* put: as announced */
     uint32_t timeout_s;  /* reserve-with-timeout; at most CB_RESERVE_TIMEOUT_MAX */
-    uint32_t count;      /* kick */
+    uint32_t count;      /* kick; coolbeans-move: CB_MOVE_PRIORITY and CB_MOVE_TIME */
     uint32_t state;      /* the commands that end in -if: enum cb_state */
     uint64_t id;         /* commands on one job; any number that a client may write */
     struct cb_span tube; /* borrowed from the input or the parser until the next bs_parse */

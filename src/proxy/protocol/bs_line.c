@@ -1,5 +1,6 @@
 #include "proxy/protocol/bs_line.h"
 
+#include "common/base/cb_command.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_tube_name.h"
 #include "common/base/cb_types.h"
@@ -127,6 +128,21 @@ static bool read_state(struct rest *r, struct bs_command *c)
     return c->state != 0;
 }
 
+/* Reads a number and sets its flag, or reads a dash. */
+static bool read_new_value(struct rest *r, uint32_t *value, uint32_t flag, struct bs_command *c)
+{
+    if (r->p == r->end || *r->p != ' ') {
+        return false;
+    }
+    skip_blanks(r);
+    if (r->p < r->end && *r->p == '-') {
+        r->p++;
+        return true;
+    }
+    c->count |= flag;
+    return read_u32(r, value);
+}
+
 static bool read_args(struct rest *r, uint32_t job_size_max, struct bs_command *c)
 {
     switch (bs_word_args(c->op)) {
@@ -141,6 +157,9 @@ static bool read_args(struct rest *r, uint32_t job_size_max, struct bs_command *
     case BS_ARGS_ID_PRI_DELAY:
         return read_u64(r, &c->id) && read_u32(r, &c->pri) && read_u32(r, &c->delay_s) &&
                r->p == r->end;
+    case BS_ARGS_ID_MOVE:
+        return read_u64(r, &c->id) && read_new_value(r, &c->pri, CB_MOVE_PRIORITY, c) &&
+               read_new_value(r, &c->delay_s, CB_MOVE_TIME, c) && r->p == r->end;
     case BS_ARGS_TIMEOUT:
         return read_timeout(r, c);
     case BS_ARGS_COUNT:

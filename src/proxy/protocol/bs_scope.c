@@ -21,6 +21,7 @@ static const uint8_t allowed_by[BS_OP_COUNT] = {
     [BS_OP_RESERVE_JOB] = BS_MAY_WORK,
     [BS_OP_DELETE] = BS_MAY_WORK,
     [BS_OP_DELETE_HERE_IF] = BS_MAY_WORK, /* the used tube is always in the namespace */
+    [BS_OP_MOVE] = BS_MAY_WORK,
     [BS_OP_RELEASE] = BS_MAY_WORK,
     [BS_OP_BURY] = BS_MAY_WORK,
     [BS_OP_TOUCH] = BS_MAY_WORK,

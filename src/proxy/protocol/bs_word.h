@@ -50,6 +50,7 @@ enum bs_args {
     BS_ARGS_ID,           /* u64 */
     BS_ARGS_ID_PRI,       /* u64 u32 */
     BS_ARGS_ID_PRI_DELAY, /* u64 u32 u32 */
+    BS_ARGS_ID_MOVE,      /* the same, but each u32 can be a blank and - */
     BS_ARGS_TIMEOUT,      /* u32 up to CB_RESERVE_TIMEOUT_MAX, then whatever */
     BS_ARGS_COUNT,        /* what strtoul reads, then whatever */
     BS_ARGS_TUBE,         /* a tube name */

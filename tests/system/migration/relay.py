@@ -35,6 +35,9 @@ def an_ambiguous_id_changes_no_job(options):
         for verb in "delete", "reserve-job", "kick-job":
             c.ask(f"{verb} {reminder}", "INTERNAL_ERROR")
         rig.wait_for_line("p1", "migrate.ambiguous_id", "migrate start")
+        for job, reply in [(reminder, "INTERNAL_ERROR"), (OFFSET + reminder, "INTERNAL_ERROR"),
+                           (OFFSET + 99, "NOT_FOUND"), (payments[-1], "MOVED")]:
+            c.ask(f"coolbeans-move {job} - 0", reply)
         c.delete(payments.pop())
         rig.tool("delete", payments.pop(), rig.via_proxy)
         for job in [worker.reserve(0)[0] for _ in payments]:  # more than a relay remembers

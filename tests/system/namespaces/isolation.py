@@ -30,6 +30,7 @@ COMMANDS = {
     "bury": ("{id} 0", "work", "NOT_FOUND"),
     "touch": ("{id}", "work", "NOT_FOUND"),
     "kick": ("100", "work", "KICKED 0"),
+    "coolbeans-move": ("{id} 0 0", "work", "NOT_FOUND"),
     "kick-job": ("{id}", "work", "NOT_FOUND"),
     "pause-tube": ("{tube} 600", "work", "NOT_FOUND"),
     "stats": ("", "work read", "OK"),

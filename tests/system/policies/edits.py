@@ -107,7 +107,8 @@ def a_backup_holds_the_right(options):
         backup, plain = STORED if options.make else c.dir / "backup", c.dir / "plain"
         c.tool("backup", backup, "--overwrite", c.via_nodes)
         c.tool("backup", plain, "--no-policies", c.via_nodes)
-        equal([path.read_bytes()[8] for path in (backup, plain)], [7, 1], "the formats")
+        formats = [path.read_bytes()[8] for path in (backup, plain)]
+        check(formats in ([7, 1], [8, 1]), f"the formats are {formats}")  # 8 if the job was a second old at its edit
         for path, count in (backup, 1), (plain, 0):
             with path.open("rb") as file:
                 equal([job["releases"] for job in read_backup.records(file) if job.get("id") == EDITED], [count],

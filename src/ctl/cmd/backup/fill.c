@@ -77,6 +77,9 @@ static void append_extras(struct fill *f, struct archive_job *job)
         archive_job_uncount_edits(job);
         x.edits = 0;
     }
+    if (f->config.drops_moves) {
+        x.moved_age_s = 0;
+    }
     cb_extras_put(&f->bytes, &x, UINT32_MAX);
     job->extras.len = cb_buf_len(&f->bytes) - before;
 }

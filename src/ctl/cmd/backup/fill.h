@@ -13,9 +13,10 @@
 struct fill_config {
     struct ctl_leader *leader;
     uint64_t source;
-    uint64_t first;                              /* the position of the first pause or job */
-    uint64_t loaded;                             /* positions up to this one are not sent */
-    bool drops_groups, drops_gates, drops_edits; /* the cluster is too old to store them */
+    uint64_t first;  /* the position of the first pause or job */
+    uint64_t loaded; /* positions up to this one are not sent */
+    /* The cluster is too old to store these. */
+    bool drops_groups, drops_gates, drops_edits, drops_moves;
 };
 
 struct archive_sink *fill_sink(const struct fill_config *config);

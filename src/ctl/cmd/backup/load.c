@@ -214,13 +214,15 @@ static bool send_part(const struct load *l, const struct part *p)
     bool lacks_groups = level != 0 && level < cb_policy_specs[CB_POLICY_GROUP].level;
     bool lacks_gates = level != 0 && level < cb_op_specs[CB_OP_LOAD_GROUP_PAUSE].level;
     bool lacks_edits = level != 0 && level < cb_extras_level(&(struct cb_extras){.edits = 1});
+    bool lacks_moves = level != 0 && level < cb_op_specs[CB_OP_JOB_MOVE].level;
     const struct fill_config config = {.leader = l->leader,
                                        .source = record_id(l, 0),
                                        .first = p->before + 1,
                                        .loaded = l->record.position,
                                        .drops_groups = lacks_groups,
                                        .drops_gates = lacks_gates,
-                                       .drops_edits = lacks_edits};
+                                       .drops_edits = lacks_edits,
+                                       .drops_moves = lacks_moves};
     struct tally progress;
     struct archive_sink *next =
         kick_order_sink(tally_sink(&progress, &all_tubes, fill_sink(&config)), true, l->r->error);

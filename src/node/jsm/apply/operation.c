@@ -4,6 +4,7 @@
 #include "node/jsm/features/capacity.h"
 #include "node/jsm/features/gate.h"
 #include "node/jsm/features/lease.h"
+#include "node/jsm/features/move.h"
 #include "node/jsm/features/operator.h"
 #include "node/jsm/features/pause.h"
 #include "node/jsm/features/policy.h"
@@ -35,6 +36,8 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
     case CB_OP_JOB_BURY:
     case CB_OP_JOB_KICK:
         return jsm_operator_change_job(m, cmd);
+    case CB_OP_JOB_MOVE:
+        return jsm_move_operate(m, cmd);
     case CB_OP_TUBE_PAUSE:
         return jsm_pause_operate(m, cmd);
     case CB_OP_GROUP_PAUSE:

@@ -3,6 +3,7 @@
 #include "node/jsm/features/activity.h"
 #include "node/jsm/features/event.h"
 #include "node/jsm/features/failure.h"
+#include "node/jsm/features/move.h"
 #include "node/jsm/features/namespace.h"
 #include "node/jsm/features/pause.h"
 #include "node/jsm/features/window.h"
@@ -40,6 +41,8 @@ static void run_client_command(struct jsm_conn *c, uint64_t number, const struct
         jsm_namespace_open(m, cmd->tube);
     } else if (cmd->op == CB_OP_PAUSE_KEPT) {
         jsm_pause_request(c, number, cmd);
+    } else if (cmd->op == CB_OP_MOVE || cmd->op == CB_OP_MOVE_IN) {
+        jsm_move_request(c, number, cmd);
     } else {
         jsm_run_command(c, number, cmd);
     }

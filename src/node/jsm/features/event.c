@@ -20,6 +20,9 @@ static const uint8_t entering_steps[JSM_TRANSITION_END] = {
     [JSM_BY_KICK] = CB_STEP_KICKED,
     [JSM_BY_OPERATOR_KICK] = CB_STEP_KICKED,
     [JSM_BY_REDRIVE] = CB_STEP_REDRIVEN,
+    [JSM_BY_MOVE] = CB_STEP_MOVED,
+    [JSM_BY_TRANSFER] = CB_STEP_MOVED,
+    [JSM_BY_REPRIORITIZE] = CB_STEP_MOVED,
 };
 
 /* The step for the end of a run or of the job. */
@@ -99,20 +102,34 @@ static void send(const struct jsm *m, struct jsm_event *event, const struct jsm_
     }
 }
 
-/* A redrive is always reported, because it can take a job out of the tubes with `keep`, and
- * restarts the count of attempts. */
-static void report(const struct jsm_job *j, enum cb_step step, const struct jsm_conn *worker)
+/* A redrive and a move to another tube are always reported, because they can take a job out of
+ * the tubes with `keep`. A redrive also restarts the count of attempts. */
+static void report(const struct jsm_job *j,
+                   enum jsm_transition why,
+                   enum cb_step step,
+                   const struct jsm_conn *worker)
 {
     const struct jsm *m = j->tube->machine;
-    if (step == CB_STEP_NONE || (m->policies->set.n == 0 && step != CB_STEP_REDRIVEN)) {
+    bool is_always = why == JSM_BY_REDRIVE || why == JSM_BY_TRANSFER;
+    if (step == CB_STEP_NONE || (m->policies->set.n == 0 && !is_always)) {
         return;
     }
     struct cb_span kept = kept_in(j);
-    if (kept.len > 0 || step == CB_STEP_REDRIVEN) {
-        struct jsm_event event = event_of(j, step, kept);
-        event.text = step == CB_STEP_PUT ? m->listener->schedule : CB_SPAN_NULL;
-        send(m, &event, worker);
+    if (kept.len == 0 && !is_always) {
+        return;
     }
+    struct jsm_event event = event_of(j, step, kept);
+    if (step == CB_STEP_PUT) {
+        event.text = m->listener->schedule;
+    } else if (step == CB_STEP_MOVED) {
+        event.text = why == JSM_BY_TRANSFER ? event.tube : CB_SPAN_NULL;
+        event.is_move = true;
+        event.left_ns = cb_excess(j->deadline_ns, m->now_ns);
+    } else if (why == JSM_BY_EDIT && jsm_has(m, JSM_RULE_EDIT_TIMES)) {
+        event.is_move = true;
+        event.left_ns = jsm_seconds(j->delay);
+    }
+    send(m, &event, worker);
 }
 
 /* A redrive restarts `reserves`, but counts as a kick. */
@@ -129,12 +146,12 @@ void jsm_event_job_entered(struct jsm_job *j, enum jsm_transition why)
         j->holder->latest_reserves = j->reserves;
         j->holder->latest_kicks = j->kicks;
     }
-    report(j, (enum cb_step)entering_steps[why], j->holder);
+    report(j, why, (enum cb_step)entering_steps[why], j->holder);
 }
 
 void jsm_event_run_ending(const struct jsm_job *j, enum jsm_transition why)
 {
-    report(j, (enum cb_step)ending_steps[why], NULL);
+    report(j, why, (enum cb_step)ending_steps[why], NULL);
 }
 
 void jsm_event_conn_deleting(const struct jsm_conn *c, const struct jsm_job *j)
@@ -150,9 +167,9 @@ void jsm_event_job_deleted(const struct jsm_job *j, enum jsm_transition why)
     /* A connection remembers only its latest job, and not after a load. The job's record can still
      * find that the deleter was its worker. */
     if (why == JSM_BY_DELETE && l->is_deleter_worker) {
-        report(j, CB_STEP_DELETED, NULL);
+        report(j, why, CB_STEP_DELETED, NULL);
     } else {
-        report(j, (enum cb_step)ending_steps[why],
+        report(j, why, (enum cb_step)ending_steps[why],
                ending_steps[why] == CB_STEP_DELETED_BY_OTHER ? l->deleter : NULL);
     }
     l->deleter = NULL;

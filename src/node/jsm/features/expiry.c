@@ -20,6 +20,27 @@ void jsm_expiry_set_due(struct jsm_job *j, uint64_t at_ns)
     jsm_extras_edit(j)->due_age_ns = age_at_ns(j, at_ns);
 }
 
+static uint32_t whole_seconds(uint64_t ns)
+{
+    return (uint32_t)cb_min(ns / CB_NS_PER_S, UINT32_MAX);
+}
+
+void jsm_expiry_move(struct jsm_job *j, uint64_t delay_ns)
+{
+    jsm_expiry_set_due(j, jsm_time_add(j->tube->machine->now_ns, delay_ns));
+    j->delay = whole_seconds(delay_ns + CB_NS_PER_S - 1);
+    /* This rounding keeps the job from being younger than its delay when it is due. */
+    j->extras->moved_age_s = whole_seconds(cb_excess(j->extras->due_age_ns, jsm_seconds(j->delay)));
+}
+
+void jsm_expiry_drop_delay(struct jsm_job *j)
+{
+    if (jsm_expiry_age_since_move_ns(j) >= jsm_seconds(j->delay)) { /* else it was kicked */
+        struct jsm_extras *x = jsm_extras_edit(j);
+        x->moved_age_s = (uint32_t)cb_min((uint64_t)x->moved_age_s + j->delay, UINT32_MAX);
+    }
+}
+
 void jsm_expiry_keep_due(struct jsm_job *j)
 {
     if (jsm_has(j->tube->machine, JSM_RULE_RELEASE_KEEPS_DUE_TIME)) {

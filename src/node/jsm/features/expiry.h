@@ -3,7 +3,7 @@
  * JSM_ITEM_EXPIRE_JOB removes a job, and it checks the job itself. The index merely tells the
  * leader which jobs to name, so it can be built over many entries and may differ between members.
  * A reserve that meets an overdue job removes it too.
- * Owns:     a job's `due_age_ns`; the index.
+ * Owns:     a job's `due_age_ns` and `moved_age_s`; the index.
  * Threads:  one. */
 #ifndef CB_NODE_JSM_FEATURES_EXPIRY_H
 #define CB_NODE_JSM_FEATURES_EXPIRY_H
@@ -32,6 +32,11 @@ void jsm_expiry_reopen_tubes(struct jsm *m);
 
 /* Makes a job that has no state first due at that stamp. */
 void jsm_expiry_set_due(struct jsm_job *j, uint64_t at_ns);
+/* Makes such a job as if it were put now with that delay, for `expire` and for its tube's oldest
+ * age. The age in its statistics still counts from its put. */
+void jsm_expiry_move(struct jsm_job *j, uint64_t delay_ns);
+/* Keeps that oldest age of a job whose delay is about to become 0. */
+void jsm_expiry_drop_delay(struct jsm_job *j);
 /* Keeps the time at which the job was first due, which until now follows from its delay. */
 void jsm_expiry_keep_due(struct jsm_job *j);
 /* Gives the job its whole time again, from that stamp. */
@@ -49,6 +54,12 @@ static inline uint64_t jsm_expiry_due_age_ns(const struct jsm_job *j)
 {
     bool is_stored = j->extras != NULL && j->extras->due_age_ns != 0;
     return is_stored ? j->extras->due_age_ns : jsm_seconds(j->delay);
+}
+
+/* Returns the time since its last move, or else since its put. */
+static inline uint64_t jsm_expiry_age_since_move_ns(const struct jsm_job *j)
+{
+    return cb_excess(jsm_job_age_ns(j), jsm_seconds(jsm_extras_of(j)->moved_age_s));
 }
 
 /* Returns the tube's `expire`, or NULL. */

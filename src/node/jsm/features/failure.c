@@ -89,6 +89,11 @@ struct cb_span jsm_failure_origin(const struct jsm_job *j)
     return o != NULL ? cb_span(o->name, o->len) : CB_SPAN_NULL;
 }
 
+bool jsm_failure_is_dead_letter(const struct jsm_job *j)
+{
+    return jsm_failure_origin(j).len > 0 || j->body_condition == CB_CONDITION_FAILED;
+}
+
 void jsm_failure_clear(struct jsm_job *j)
 {
     jsm_failure_set_origin(j, CB_SPAN_NULL);
@@ -117,8 +122,7 @@ static uint32_t cause_of(const struct jsm_job *j, unsigned state)
 static enum cb_condition condition_of(const struct jsm_job *j, unsigned state)
 {
     if (state == CB_STATE_READY) {
-        bool is_dead = jsm_failure_origin(j).len > 0 || j->body_condition == CB_CONDITION_FAILED;
-        return is_dead ? CB_CONDITION_FAILED : CB_CONDITION_NONE;
+        return jsm_failure_is_dead_letter(j) ? CB_CONDITION_FAILED : CB_CONDITION_NONE;
     }
     if (state == CB_STATE_DELAYED) {
         uint32_t cause = cause_of(j, state);

@@ -29,6 +29,8 @@ void jsm_failure_note_error(const struct jsm_conn *c, uint64_t id);
 void jsm_failure_set_origin(struct jsm_job *j, struct cb_span name);
 /* Returns an empty span unless the job is a dead letter. */
 struct cb_span jsm_failure_origin(const struct jsm_job *j);
+/* Returns true also for a job whose framework has marked it as failed. */
+bool jsm_failure_is_dead_letter(const struct jsm_job *j);
 /* Removes the cause and the origin. */
 void jsm_failure_clear(struct jsm_job *j);
 /* Notes what a new body says about the job, because the body may be evicted later. */

@@ -80,6 +80,19 @@ void jsm_gate_count_grant(const struct jsm_job *j)
     commit(gate, g);
 }
 
+void jsm_gate_refund(const struct jsm_job *j, uint64_t granted_ns)
+{
+    struct jsm_group *g = jsm_member_of(j) != NULL ? jsm_member_of(j)->group : NULL;
+    if (g == NULL || g->gate == NULL || j->tube->groups->rules.max_grants == 0) {
+        return;
+    }
+    const struct cb_policy_value *rate = cb_policy_get(j->tube->policy, CB_POLICY_GROUP_RATE);
+    if (jsm_time_add(granted_ns, rate->second * CB_NS_PER_S) > j->tube->machine->now_ns &&
+        jsm_grants_refund(&g->gate->state.grants, granted_ns)) {
+        commit(g->gate, g);
+    }
+}
+
 void jsm_gate_back_off(const struct jsm_job *j)
 {
     if (jsm_member_of(j) == NULL || !j->tube->groups->rules.backs_off || j->delay == 0) {

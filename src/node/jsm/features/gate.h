@@ -57,6 +57,8 @@ uint64_t jsm_gate_left_ns(const struct jsm_gate *gate, uint32_t max_grants);
 /* To be called after a job was reserved, and before one is released. */
 void jsm_gate_count_grant(const struct jsm_job *j);
 void jsm_gate_back_off(const struct jsm_job *j);
+/* Returns the grant of that time to the reserved job's group, if it still counts. */
+void jsm_gate_refund(const struct jsm_job *j, uint64_t granted_ns);
 /* Applies GROUP_PAUSE. */
 struct cb_reply jsm_gate_pause(struct jsm *m, const struct cb_command *cmd);
 /* Returns false if a pause of that group would exceed a limit. */

@@ -18,10 +18,16 @@ static bool is_unchanged(const struct jsm *m, const struct jsm_job *j, const str
            !jsm_has(m, JSM_RULE_SEEN_RESERVES);
 }
 
-struct cb_reply jsm_operator_change_job(struct jsm *m, const struct cb_command *cmd)
+struct jsm_job *jsm_operator_find_job(struct jsm *m, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_get_materialized(m, cmd->id);
-    if (j == NULL || !is_unchanged(m, j, cmd)) {
+    return j != NULL && is_unchanged(m, j, cmd) ? j : NULL;
+}
+
+struct cb_reply jsm_operator_change_job(struct jsm *m, const struct cb_command *cmd)
+{
+    struct jsm_job *j = jsm_operator_find_job(m, cmd);
+    if (j == NULL) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     if (cmd->op == CB_OP_JOB_DELETE || cmd->op == CB_OP_JOB_DELETE_REVISION) {

@@ -8,6 +8,8 @@
 
 #include "node/jsm/queue/queue.h"
 
+/* Returns the command's job, materialized, or NULL unless it is as the operator saw it. */
+struct jsm_job *jsm_operator_find_job(struct jsm *m, const struct cb_command *cmd);
 /* Applies JOB_DELETE, JOB_DELETE_REVISION, JOB_BURY or JOB_KICK. */
 struct cb_reply jsm_operator_change_job(struct jsm *m, const struct cb_command *cmd);
 

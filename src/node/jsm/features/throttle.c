@@ -81,6 +81,18 @@ void jsm_throttle_count_grant(struct jsm_tube *t)
     }
 }
 
+void jsm_throttle_refund(struct jsm_tube *t, uint64_t granted_ns)
+{
+    const struct cb_policy_value *rate = cb_policy_get(t->policy, CB_POLICY_RATE);
+    if (rate == NULL || t->rate == NULL) {
+        return;
+    }
+    uint64_t end_ns = jsm_time_add(granted_ns, rate->second * CB_NS_PER_S);
+    if (end_ns > t->machine->now_ns && jsm_grants_refund(&t->rate->grants, end_ns)) {
+        jsm_mark(t->machine, &t->stored);
+    }
+}
+
 void jsm_throttle_shorten(struct jsm_tube *t)
 {
     if (t->rate != NULL) {

@@ -24,6 +24,8 @@ enum cb_throttle jsm_throttle_of(const struct jsm_tube *t);
 void jsm_throttle_may_end(struct jsm_tube *t);
 /* To be called after a job of the tube was reserved. */
 void jsm_throttle_count_grant(struct jsm_tube *t);
+/* Returns the grant of that time, if it still counts. Its job is about to leave its worker. */
+void jsm_throttle_refund(struct jsm_tube *t, uint64_t granted_ns);
 /* Frees earlier grants within one period of the tube's present rate, which may be shorter. */
 void jsm_throttle_shorten(struct jsm_tube *t);
 /* Frees the first bucket of the rate that has this timer. May end its tube. */

@@ -2,6 +2,7 @@
 
 #include "common/base/cb_json_path.h"
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/edit.h"
 #include "node/jsm/features/expiry.h"
 #include "node/jsm/features/group.h"
 #include "node/jsm/features/policy.h"
@@ -178,10 +179,25 @@ static uint64_t time_left_ns(const struct jsm_job *j)
     return is_delayed ? cb_excess(j->deadline_ns, j->tube->machine->now_ns) : 0;
 }
 
-/* Makes the put at least as early and as urgent as the waiting job. */
+/* Returns the longest delay that the put may give the work of the waiting job. Under `debounce` a
+ * job that replaces this one gets its age, and with that its limit. */
+static uint64_t debounce(struct jsm_put *p, const struct jsm_job *j)
+{
+    const struct cb_policy_value *max = cb_policy_get(p->tube->policy, CB_POLICY_DEBOUNCE);
+    if (max == NULL || jsm_job_state(j) != CB_STATE_DELAYED || !jsm_edit_is_untried(j)) {
+        return time_left_ns(j);
+    }
+    p->is_debounced = true;
+    if (jsm_job_age_ns(j) > p->tube->machine->now_ns - p->created_ns) {
+        p->created_ns = j->created_ns;
+    }
+    return cb_max(time_left_ns(j), cb_excess(max->n * CB_NS_PER_S, jsm_job_age_ns(j)));
+}
+
+/* Makes the put at least as early and as urgent as the waiting job must be. */
 static void merge(struct jsm_put *p, const struct jsm_job *j)
 {
-    p->delay_ns = cb_min(p->delay_ns, time_left_ns(j));
+    p->delay_ns = cb_min(p->delay_ns, debounce(p, j));
     p->pri = (uint32_t)cb_min(p->pri, j->pri);
     p->ttr = (uint32_t)cb_max(p->ttr, j->ttr);
 }
@@ -193,7 +209,11 @@ static void update_in_place(struct jsm_put *p, struct jsm_job *j)
     count_match(j);
     jsm_job_take_out(j, JSM_BY_UPDATE);
     jsm_retry_start_afresh(j);
-    jsm_expiry_set_due(j, jsm_time_add(m->now_ns, p->delay_ns));
+    if (p->is_debounced) {
+        jsm_expiry_move(j, p->delay_ns);
+    } else {
+        jsm_expiry_set_due(j, jsm_time_add(m->now_ns, p->delay_ns));
+    }
     j->pri = p->pri;
     j->ttr = p->ttr;
     j->extras->version = p->body_version;

@@ -1,4 +1,4 @@
-/* `unique` and `on-duplicate`: a put whose key a waiting job has already.
+/* `unique`, `on-duplicate` and `debounce`: a put whose key a waiting job has already.
  *
  * After such a put a run of the key must start, with all its attempts. A job is "abandoned" if a
  * worker has lost it. It cannot promise that run, because the worker may still delete it.

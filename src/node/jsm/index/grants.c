@@ -19,6 +19,19 @@ void jsm_grants_add(struct jsm_grants *g, uint64_t now_ns, uint64_t period_ns, u
     g->sum++;
 }
 
+/* An empty bucket stays. Otherwise the next grant could join an earlier one, and so postpone it. */
+bool jsm_grants_refund(struct jsm_grants *g, uint64_t stamp_ns)
+{
+    for (uint32_t i = 0; i < g->n; i++) {
+        if (g->buckets[i].stamp_ns >= stamp_ns && g->buckets[i].count > 0) {
+            g->buckets[i].count--;
+            g->sum--;
+            return true;
+        }
+    }
+    return false;
+}
+
 void jsm_grants_free(struct jsm_grants *g, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {

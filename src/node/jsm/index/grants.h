@@ -20,6 +20,8 @@ struct jsm_grants {
 };
 
 void jsm_grants_add(struct jsm_grants *g, uint64_t now_ns, uint64_t period_ns, uint64_t stamp_ns);
+/* Removes the grant that was added with this stamp. Returns false if no bucket can have it. */
+bool jsm_grants_refund(struct jsm_grants *g, uint64_t stamp_ns);
 /* Frees the first `n` buckets. */
 void jsm_grants_free(struct jsm_grants *g, uint32_t n);
 void jsm_grants_encode(const struct jsm_grants *g, struct cb_buf *out);

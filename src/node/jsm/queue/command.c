@@ -121,15 +121,16 @@ static void release(struct jsm_conn *c, uint64_t request, const struct cb_comman
         jsm_reply(c, request, JSM_NOT_FOUND);
         return;
     }
-    bool is_edit = jsm_ask_is_edit(j, cmd->pri, cmd->delay);
+    enum jsm_transition why =
+        jsm_ask_is_edit(j, cmd->pri, cmd->delay) ? JSM_BY_EDIT : JSM_BY_RELEASE;
     if (cmd->delay != j->delay) {
-        jsm_on_delay_changing(j);
+        jsm_on_delay_changing(j, why);
     }
     j->pri = cmd->pri;
     j->delay = cmd->delay;
     j->releases++;
     jsm_reply(c, request, JSM_RELEASED);
-    jsm_requeue(j, is_edit ? JSM_BY_EDIT : JSM_BY_RELEASE);
+    jsm_requeue(j, why);
 }
 
 static void bury(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)

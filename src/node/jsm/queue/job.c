@@ -223,15 +223,20 @@ static void enter(struct jsm_job *j, enum jsm_transition why, enum cb_state stat
     jsm_on_job_entered(j, why);
 }
 
+void jsm_job_delay_until(struct jsm_job *j, enum jsm_transition why, uint64_t due_ns)
+{
+    jsm_job_take_out(j, why);
+    j->seq = j->tube->machine->next_seq++;
+    j->deadline_ns = due_ns;
+    enter(j, why, CB_STATE_DELAYED);
+}
+
 void jsm_job_make_due_in(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns)
 {
-    struct jsm *m = j->tube->machine;
-    jsm_job_take_out(j, why);
     if (delay_ns > 0) {
-        j->seq = m->next_seq++;
-        j->deadline_ns = jsm_time_add(m->now_ns, delay_ns);
-        enter(j, why, CB_STATE_DELAYED);
+        jsm_job_delay_until(j, why, jsm_time_add(j->tube->machine->now_ns, delay_ns));
     } else {
+        jsm_job_take_out(j, why);
         enter(j, why, CB_STATE_READY);
         jsm_offer(j);
     }

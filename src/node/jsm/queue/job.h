@@ -61,6 +61,8 @@ uint64_t jsm_job_age_ns(const struct jsm_job *j);
 
 /* Makes the job ready and offers it to a waiting worker, or delays it if `delay_ns` is not 0. */
 void jsm_job_make_due_in(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns);
+/* A time in the past leaves the job delayed until its tube's timer reaches it. */
+void jsm_job_delay_until(struct jsm_job *j, enum jsm_transition why, uint64_t due_ns);
 void jsm_job_reserve(struct jsm_job *j,
                      enum jsm_transition why,
                      struct jsm_conn *c,

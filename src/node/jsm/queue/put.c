@@ -20,7 +20,7 @@ void jsm_put_create(struct jsm_put *p)
     j->pri = p->pri;
     j->delay = (uint32_t)((p->delay_ns + CB_NS_PER_S - 1) / CB_NS_PER_S);
     j->ttr = p->ttr;
-    j->created_ns = cb_excess(m->now_ns, p->command->age_ns);
+    j->created_ns = p->created_ns;
     m->total_jobs++;
     t->total_jobs++;
     jsm_mark(m, &t->stored);
@@ -36,7 +36,8 @@ static struct jsm_put put_of(struct jsm_tube *t, const struct cb_command *cmd)
                             .body = cmd->body,
                             .pri = cmd->pri,
                             .ttr = cmd->ttr > 0 ? cmd->ttr : 1,
-                            .delay_ns = jsm_seconds(cmd->delay)};
+                            .delay_ns = jsm_seconds(cmd->delay),
+                            .created_ns = cb_excess(t->machine->now_ns, cmd->age_ns)};
 }
 
 void jsm_put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)

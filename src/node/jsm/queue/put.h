@@ -24,7 +24,7 @@ struct jsm_put {
     struct jsm_tube *tube;
     struct cb_span body;
     uint32_t pri, ttr;
-    uint64_t delay_ns;
+    uint64_t delay_ns, created_ns;
 
     /* The reply. */
     uint64_t id;         /* 0 while it has none, and if it is refused */

@@ -10,8 +10,7 @@ void jsm_requeue(struct jsm_job *j, enum jsm_transition why)
     uint64_t delay_ns = why == JSM_BY_RELEASE || why == JSM_BY_EDIT ? jsm_seconds(j->delay) : 0;
     jsm_on_run_ending(j, why);
     if (why == JSM_BY_EDIT) {
-        jsm_job_take_out(j, why);
-        jsm_on_job_edited(j, delay_ns);
+        jsm_on_edit(j, delay_ns);
     }
     if (why == JSM_BY_BURY) {
         jsm_job_bury(j, why);

@@ -103,8 +103,9 @@ void jsm_on_job_destroyed(struct jsm_job *j);
 bool jsm_ask_is_edit(const struct jsm_job *j, uint32_t pri, uint32_t delay_s);
 /* Its reservation is about to end by jsm_requeue. */
 void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why);
-/* An edit has then taken it out of its state. It will be due after that delay. */
-void jsm_on_job_edited(struct jsm_job *j, uint64_t delay_ns);
+/* That end is an edit, after which the job will be due after that delay. This takes it out of its
+ * state. */
+void jsm_on_edit(struct jsm_job *j, uint64_t delay_ns);
 /* Returns true if a feature has then moved the job, in place of the release with that delay. */
 bool jsm_ask_to_reroute(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns);
 
@@ -129,7 +130,7 @@ void jsm_on_body_dropping(struct jsm_job *j);
 void jsm_on_origin_changing(struct jsm_job *j);
 void jsm_on_origin_changed(struct jsm_job *j);
 void jsm_on_job_touching(struct jsm_job *j);
-void jsm_on_delay_changing(struct jsm_job *j);
+void jsm_on_delay_changing(struct jsm_job *j, enum jsm_transition why);
 /* Its `reserves` went down, because the job never reached its worker. */
 void jsm_on_job_undelivered(struct jsm_job *j);
 /* No job of its group is ahead of it any more; reported by features/group.c. The time that it has

@@ -18,6 +18,7 @@ const struct command_spec command_specs[BS_OP_COUNT] = {
     [BS_OP_BURY] = {.op = CB_OP_BURY},
     [BS_OP_KICK] = {.op = CB_OP_KICK},
     [BS_OP_KICK_JOB] = {.op = CB_OP_KICK_JOB, .op_in = CB_OP_KICK_JOB_IN},
+    [BS_OP_MOVE] = {.op = CB_OP_MOVE, .op_in = CB_OP_MOVE_IN},
     [BS_OP_TOUCH] = {.op = CB_OP_TOUCH},
     [BS_OP_STATS_JOB] = {.read = WIRE_READ_STATS_JOB},
     [BS_OP_STATS_TUBE] = {.read = WIRE_READ_STATS_TUBE},

@@ -256,6 +256,7 @@ static void fill_request(struct wire_request *r, uint64_t number)
     case CB_OP_RESERVE_JOB_IN:
     case CB_OP_DELETE_IN:
     case CB_OP_KICK_JOB_IN:
+    case CB_OP_MOVE_IN:
         r->command.tube = cb_span_str("shop");
         break;
     case CB_OP_PAUSE_TUBE:

@@ -24,7 +24,7 @@ static unsigned lines_of(struct cb_command first, struct cb_command second)
 {
     first.tube = second.tube = cb_span_str("shop");
     lines = 0;
-    jobs_audit(NULL, NULL, (struct cb_command[]){first, second}, 2);
+    jobs_audit(NULL, NULL, 0, (struct cb_command[]){first, second}, 2);
     return lines;
 }
 
@@ -45,6 +45,9 @@ static void an_operation_does_not_hide_the_next(void **state)
     assert_int_equal(lines_of((struct cb_command){.op = CB_OP_TUBE_PAUSE},
                               (struct cb_command){.op = CB_OP_TUBE_PAUSE, .delay = 60}),
                      2);
+    assert_int_equal(lines_of((struct cb_command){.op = CB_OP_JOB_MOVE, .count = CB_MOVE_PRIORITY},
+                              (struct cb_command){.op = CB_OP_JOB_MOVE, .count = CB_MOVE_TIME}),
+                     2);
     assert_int_equal(lines_of((struct cb_command){.op = CB_OP_REDRIVE},
                               (struct cb_command){.op = CB_OP_REDRIVE, .note = cb_span_str("t")}),
                      2);
@@ -52,7 +55,7 @@ static void an_operation_does_not_hide_the_next(void **state)
 
 static void expect_in_line(const struct jsm *m, struct cb_command command, const char *text)
 {
-    jobs_audit(NULL, m, &command, 1);
+    jobs_audit(NULL, m, 0, &command, 1);
     if (strstr(last_line, text) == NULL) {
         fail_msg("'%s' is not in '%s'", text, last_line);
     }

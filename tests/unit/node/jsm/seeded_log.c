@@ -263,6 +263,14 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
             c.reserves += percent(l, 50);
         }
         break;
+    case CB_OP_JOB_MOVE:
+        c.reserves =
+            name_job(l, &c, JSM_STATE_BIT(CB_STATE_READY) | JSM_STATE_BIT(CB_STATE_DELAYED));
+        c.count = JSM_STATES_ALL | CB_SEEN_RESERVES | below(l, 4) * CB_MOVE_PRIORITY;
+        c.pri = any_priority(l);
+        c.position = jsm_stamp_ns(l->machine) + any_seconds(l) * CB_NS_PER_S;
+        c.note = percent(l, 60) ? any_tube(l) : CB_SPAN_NULL;
+        break;
     case CB_OP_REDRIVE:
         (void)name_job(l, &c, JSM_STATE_BIT(percent(l, 50) ? CB_STATE_BURIED : CB_STATE_READY));
         c.note = percent(l, 60) ? cb_span_str(tubes[below(l, COUNT(tubes))]) : CB_SPAN_NULL;
@@ -340,7 +348,8 @@ static struct cb_command any_command(struct seeded_log *l,
         c.state = is_known && percent(l, 80) ? job.state : any_state(l);
     }
     if ((fields & CB_FIELD_BIT(tube)) != 0) {
-        bool is_namespace = op >= CB_OP_NAMESPACE_OPEN && op <= CB_OP_KICK_JOB_IN;
+        bool is_namespace =
+            (op >= CB_OP_NAMESPACE_OPEN && op <= CB_OP_KICK_JOB_IN) || op == CB_OP_MOVE_IN;
         c.tube = is_namespace ? cb_span_str("n") : any_tube(l);
     }
     if ((fields & CB_FIELD_BIT(position)) != 0 && percent(l, 60)) {
@@ -356,6 +365,8 @@ static struct cb_command any_command(struct seeded_log *l,
     } else if (op == CB_OP_CONN_SET) {
         c.body = any_tube_list(l);
         c.note = cb_span("peer", below(l, 5));
+    } else if (op == CB_OP_MOVE || op == CB_OP_MOVE_IN) {
+        c.count = below(l, 4) * CB_MOVE_PRIORITY;
     } else if ((fields & CB_FIELD_BIT(count)) != 0) {
         c.count = op == CB_OP_RESERVE_WITH_TIMEOUT ? any_seconds(l)
                   : percent(l, 40)                 ? 1000

@@ -129,6 +129,18 @@ static void set_random_policies(struct habits *h)
     cb_buf_fini(&set);
 }
 
+/* Few random policies let many groups arise. */
+static void set_groups_everywhere(void)
+{
+    struct cb_policy p = {.pattern = cb_span_str("*")};
+    p.values[CB_POLICY_GROUP] =
+        (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("c")};
+    struct cb_buf set = CB_BUF_NULL;
+    cb_policy_encode(&set, &p);
+    jsm_driver_set_policies(d, cb_buf_span(&set));
+    cb_buf_fini(&set);
+}
+
 /* Returns the largest difference in thousandths. */
 static uint64_t run_seed(uint64_t seed, uint64_t *most_groups)
 {
@@ -137,7 +149,11 @@ static uint64_t run_seed(uint64_t seed, uint64_t *most_groups)
     uint64_t worst = 0;
     jsm_driver_init(d, below(&h, 2) * CB_MIB);
     for (unsigned round = 0; round < ROUNDS; round++) {
-        set_random_policies(&h);
+        if (seed % 2 == 0 && h.groups > 1000 && round < 2) {
+            set_groups_everywhere();
+        } else {
+            set_random_policies(&h);
+        }
         for (unsigned i = 0; i < COMMANDS; i++) {
             send_command(&h);
         }

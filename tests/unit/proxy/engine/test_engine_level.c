@@ -28,6 +28,18 @@ static void an_operation_is_refused_until_the_cluster_has_its_level(void **state
     rig_fini(&r);
 }
 
+static void a_move_gets_an_error_that_libraries_know(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_start(&r);
+    rig_connect(&r, 0);
+    report(&r, (struct wire_levels){9, 2, {{"a", 10}, {"b", 9}}});
+    rig_write(&r, 0, "coolbeans-move 1 - 5\r\n");
+    rig_got(&r, 0, "INTERNAL_ERROR\r\n");
+    rig_fini(&r);
+}
+
 static void a_leader_that_reports_no_level_is_named(void **state)
 {
     (void)state;
@@ -47,6 +59,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_operation_is_refused_until_the_cluster_has_its_level),
+        cmocka_unit_test(a_move_gets_an_error_that_libraries_know),
         cmocka_unit_test(a_leader_that_reports_no_level_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

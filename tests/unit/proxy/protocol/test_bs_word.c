@@ -40,7 +40,7 @@ static void each_counter_counts_one_command(void **state)
                            i == BS_COUNTER_PAUSE_TUBE;
         assert_int_equal(commands[i], 1 + has_variant + 2 * (i == BS_COUNTER_DELETE));
     }
-    assert_int_equal(commands[BS_COUNTER_NONE], 6); /* reserve-job, kick-job, quit, our own */
+    assert_int_equal(commands[BS_COUNTER_NONE], 7); /* reserve-job, kick-job, quit, our own */
     assert_int_equal(bs_word_counter(BS_OP_NONE), BS_COUNTER_NONE);
 }
 

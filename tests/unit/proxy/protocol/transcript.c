@@ -22,6 +22,10 @@ static void append_numbers(struct cb_buf *out, const struct bs_command *c)
     case BS_ARGS_ID_PRI_DELAY:
         cb_buf_printf(out, " %" PRIu64 " %" PRIu32 " %" PRIu32, c->id, c->pri, c->delay_s);
         return;
+    case BS_ARGS_ID_MOVE:
+        cb_buf_printf(out, " %" PRIu64 " %" PRIu32 " %" PRIu32 " %" PRIu32, c->id, c->pri,
+                      c->delay_s, c->count);
+        return;
     case BS_ARGS_ID_STATE:
     case BS_ARGS_COUNT_STATE:
         cb_buf_printf(out, " %" PRIu64 " %" PRIu32, c->id + c->count, c->state);
