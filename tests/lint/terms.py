@@ -72,7 +72,7 @@ AMBIGUOUS = {
 }
 
 # These aliases keep working, but users read only one spelling of each command.
-ALIAS = re.compile(r"""(?:coolbeans|\{tool\}) (?:"\s+")?(add|remove|replace|move|members)\b""")
+ALIAS = re.compile(r"""(?:coolbeans|\{tool\}) (?:"\s+")?(add|remove|replace|move(?= \S+=)|members)\b""")
 
 GLOSSARY = "src/README.md"
 OLDER_TERMS = re.compile(r"^## Older terms.*?(?=^## |\Z)", re.M | re.S)

@@ -32,11 +32,37 @@ static int match(const char *name, char **words)
     return strcmp(name, words[0]) == 0;
 }
 
+static bool is_own_option(const struct cli_command *c, const char *word)
+{
+    size_t n = strncmp(word, "--", 2) == 0 ? strcspn(word + 2, "=") : 0;
+    for (size_t i = 0; n > 0 && i < c->n_options; i++) {
+        const char *name = c->options[i].long_name;
+        if (name != NULL && strncmp(name, word + 2, n) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* `move` is a command, and also the older name of `member move`. Only that one takes operands with
+ * an equals sign, which no id or tube name has. */
+static bool yields_to_alias(const struct cli_command *c, char **words)
+{
+    bool has_address = false;
+    for (size_t i = 1; words[i] != NULL; i++) {
+        if (is_own_option(c, words[i])) {
+            return false;
+        }
+        has_address |= words[i][0] != '-' && strchr(words[i], '=') != NULL;
+    }
+    return has_address && strcmp(c->name, "move") == 0;
+}
+
 static const struct cli_command *find(const struct cli_entry *table, char **words, int *n_words)
 {
     for (; table->command != NULL; table++) {
         *n_words = MAX(match(table->command->name, words), match(table->command->alias, words));
-        if (*n_words > 0) {
+        if (*n_words > 0 && !yields_to_alias(table->command, words)) {
             break;
         }
     }

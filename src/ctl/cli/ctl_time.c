@@ -120,6 +120,15 @@ bool ctl_time_read(const char *text, bool is_end, uint64_t *ms, struct cb_buf *e
     return true;
 }
 
+bool ctl_time_read_moment(const char *text, uint64_t *ms, struct cb_buf *error)
+{
+    if (is_unix_time(bare_number(text))) {
+        *ms = bare_number(text) * 1000;
+        return true;
+    }
+    return read_date(text, false, ms) || fail_to_read(text, "--delay for a duration", error);
+}
+
 struct ctl_date ctl_time_format(uint64_t ms)
 {
     const time_t seconds = (time_t)(ms / 1000);

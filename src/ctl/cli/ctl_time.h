@@ -10,6 +10,9 @@
 /* Sets `*ms` to a Unix time, or to 0 for NULL. The end of a range takes the latest meaning. */
 CB_MUST_USE bool ctl_time_read(const char *text, bool is_end, uint64_t *ms, struct cb_buf *error);
 
+/* Does the same without durations, which would mean the past. */
+CB_MUST_USE bool ctl_time_read_moment(const char *text, uint64_t *ms, struct cb_buf *error);
+
 struct ctl_date {
     char text[40];
 };

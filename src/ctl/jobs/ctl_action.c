@@ -38,7 +38,7 @@ add(struct ctl_action *a, const struct wire_job_row *job, const char *tube, bool
 {
     /* A waiting worker gets the first job of a group that becomes ready, and also the next one when
      * the first is deleted. So a group is deleted from its end. */
-    bool is_reversed = a->op == CB_OP_JOB_DELETE && job->place != 0;
+    bool is_reversed = jobs_action_of(a->op)->effect == JOBS_DELETES && job->place != 0;
     struct seen_job e = jobs_seen(op_for(a, job), job);
     e.place = is_reversed ? UINT64_MAX - job->place : job->place;
     e.tube = add_tube(a, job->tube.len > 0 ? job->tube : cb_span_str(tube));
@@ -69,12 +69,13 @@ static bool may_hold_newer_put(const struct listing *l, const struct wire_job_ro
 }
 
 /* A put that matches a job changes neither its age nor the time of its failure, so a selection by
- * time can include newer work. To run that work does no harm if it has also failed. */
+ * time can include newer work. To run or move it does no harm if it has also failed. */
 static bool spares_newer_puts(const struct ctl_action *a, const struct ctl_filter *f)
 {
     bool is_by_age = f->min_age_ms != 0 || f->age_below_ms != 0 || ctl_period_is_set(f->put);
-    bool only_retries = a->op == CB_OP_JOB_KICK || a->op == CB_OP_REDRIVE;
-    return f->has_time && (!only_retries || is_by_age || !ctl_period_is_set(f->failed));
+    enum jobs_effect effect = jobs_action_of(a->op)->effect;
+    bool keeps_work = effect == JOBS_RETRIES || effect == JOBS_MOVES;
+    return f->has_time && (!keeps_work || is_by_age || !ctl_period_is_set(f->failed));
 }
 
 static void choose(void *data, const struct wire_job_row *job)
@@ -82,10 +83,11 @@ static void choose(void *data, const struct wire_job_row *job)
     const struct listing *l = data;
     const struct ctl_selection *s = l->selection;
     struct ctl_action *a = l->action;
+    const struct jobs_action *action = jobs_action_of(a->op);
     /* A team sees a dead letter that has left its namespace in its origin, and cannot bury it. */
     bool has_left = l->is_in_namespace && job->origin.len > 0 && cb_span_eq(job->origin, job->tube);
     if ((a->origin != NULL && !cb_span_eq(job->origin, cb_span_str(a->origin))) ||
-        (has_left && a->op == CB_OP_JOB_BURY) ||
+        (has_left && action->effect == JOBS_BURIES) ||
         (a->spares_planned && job->state == CB_STATE_DELAYED &&
          job->condition != CB_CONDITION_RETRYING)) {
         return;
@@ -97,7 +99,11 @@ static void choose(void *data, const struct wire_job_row *job)
         add(a, job, s->tube,
             a->spares_planned || s->state != 0 || s->condition != CB_CONDITION_NONE);
         a->recent += ctl_filter_is_recent(&s->filter, job, l->queue->page_ms);
-    } else if (a->op == CB_OP_REDRIVE && job->condition == CB_CONDITION_FAILED &&
+        a->earlier += a->batch.move != NULL && job->state == CB_STATE_DELAYED &&
+                      l->queue->page_ms + job->left_ms > a->batch.move->due_ms;
+    } else if (action->takes == JOBS_ONLY_WAITING) {
+        a->not_waiting++;
+    } else if (action->takes == JOBS_ONLY_FAILED && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
         bool is_outside = l->is_in_namespace && job->cause != CB_CAUSE_EXCEPTION;
         *(is_outside ? &a->from_outside : &a->of_symfony) += 1;
@@ -133,13 +139,13 @@ static bool prepare(struct ctl_action *a, struct ctl_queue *q, const struct ctl_
 {
     a->offsets = json_object();
     a->owners = json_object();
-    if (a->op == CB_OP_JOB_DELETE) {
-        return s->state != CB_STATE_RESERVED ||
-               CB_FAIL(q->error, "cannot clear reserved jobs; 'coolbeans delete ID --force' takes "
+    const struct jobs_action *action = jobs_action_of(a->op);
+    if (action->effect == JOBS_DELETES && s->state == CB_STATE_RESERVED) {
+        return CB_FAIL(q->error, "cannot clear reserved jobs; 'coolbeans delete ID --force' takes "
                                  "one from its worker");
     }
-    const char *what = a->op == CB_OP_REDRIVE ? "redriving jobs" : "burying or kicking a selection";
-    return ctl_admin_check_release(q->leader, q->targets, a->op, what);
+    return action->feature == NULL ||
+           ctl_admin_check_release(q->leader, q->targets, a->op, action->feature);
 }
 
 bool ctl_action_list(struct ctl_action *a,
@@ -147,8 +153,8 @@ bool ctl_action_list(struct ctl_action *a,
                      const struct ctl_selection *selection)
 {
     struct ctl_selection s = *selection;
-    if (a->op == CB_OP_JOB_KICK && s.state == 0 && s.condition == CB_CONDITION_NONE) {
-        s.state = CB_STATE_BURIED;
+    if (s.state == 0 && s.condition == CB_CONDITION_NONE) {
+        s.state = jobs_action_of(a->op)->default_state;
     }
     struct wire_tube_row row;
     struct wire_job_query query = ctl_selection_query(&s);
@@ -199,6 +205,8 @@ bool ctl_action_apply(struct ctl_action *a, struct ctl_queue *q, uint64_t most)
     bool ok = n == 0 || jobs_change(q, &a->batch);
     for (size_t i = 0; i < n; i++) {
         a->done += a->batch.jobs[i].result == JOBS_DONE;
+        a->ordered += a->batch.jobs[i].result == JOBS_ORDERED;
+        a->key_waits += a->batch.jobs[i].result == JOBS_KEY_WAITS;
         a->batch.jobs[i].result = JOBS_UNKNOWN; /* the caller may repeat a failed batch */
     }
     a->tried += ok ? n : 0;

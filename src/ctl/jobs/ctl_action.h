@@ -1,4 +1,4 @@
-/* Deletes, buries, kicks or redrives the jobs of a selection.
+/* Applies an action (jobs_action.h) to the jobs of a selection.
  *
  * The jobs are listed first, so a confirmation covers them all, and the work is finite although
  * producers and workers continue. A job that has changed since is skipped.
@@ -12,17 +12,21 @@
 
 /* Set the first fields, and zero the rest. */
 struct ctl_action {
-    enum cb_op op;            /* JOB_DELETE, JOB_BURY, JOB_KICK or REDRIVE */
+    enum cb_op op;
     const char *origin;       /* only dead letters from this tube; NULL: any job */
-    struct jobs_change batch; /* only its `to` */
+    struct jobs_change batch; /* only its `to` and `move` */
     /* Leaves out delayed jobs that are not retrying. A redrive then kicks the retrying ones. */
     bool spares_planned;
-    uint64_t limit; /* 0: none */
+    struct cb_span caveats; /* lines that a move's user must confirm */
+    uint64_t limit;         /* 0: none */
 
     uint64_t count, tried, done;              /* jobs that were listed, sent, and changed */
     uint64_t dead_letters, retrying, delayed; /* of the listed jobs */
-    uint64_t recent;   /* of the listed jobs, as ctl_filter_is_recent defines it */
-    uint64_t with_key; /* left out, because their age may not be that of their work */
+    uint64_t recent;             /* of the listed jobs, as ctl_filter_is_recent defines it */
+    uint64_t with_key;           /* left out, because their age may not be that of their work */
+    uint64_t earlier;            /* listed jobs that a move would make due earlier */
+    uint64_t not_waiting;        /* left out of a move */
+    uint64_t ordered, key_waits; /* sent, and refused as in enum jobs_result */
     /* Failed jobs that cannot be redriven: only Symfony can, or a namespace hides their origin. */
     uint64_t of_symfony, from_outside;
     uint64_t from;     /* where an unfinished listing continues; otherwise 0 */

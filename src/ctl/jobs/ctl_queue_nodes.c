@@ -1,4 +1,4 @@
-/* The route to the leader. All but a redrive need feature level 7. */
+/* The route to the leader. All but a redrive need feature level 7, and a move needs 10. */
 #include <inttypes.h>
 
 #include "common/base/cb_mem.h"
@@ -34,43 +34,81 @@ bool by_nodes_read(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_
 /* A redrive counts as a kick, so the leader refuses to redrive or kick a job twice. */
 static struct cb_command command_for(const struct jobs_change *c, const struct seen_job *j)
 {
+    uint64_t fields = cb_op_specs[j->op].fields;
     struct cb_command command = {
         .op = j->op, .id = j->id, .tube = cb_span_str(c->tube), .kicks = j->kicks};
-    uint32_t any = 1U << CB_STATE_DELAYED | (j->op != CB_OP_JOB_KICK ? 1U << CB_STATE_READY : 0) |
-                   (j->op != CB_OP_JOB_BURY ? 1U << CB_STATE_BURIED : 0);
-    if (j->op != CB_OP_REDRIVE) {
-        command.count = j->state != 0 ? 1U << j->state : any;
+    if ((fields & CB_FIELD_BIT(count)) != 0) {
+        command.count = j->state != 0 ? 1U << j->state : jobs_action_of(j->op)->states;
         command.count |= j->is_dead_letter ? CB_SEEN_AS_DEAD_LETTER : 0;
         command.count |= c->skips_reruns ? CB_SEEN_RESERVES : 0;
         command.reserves = j->reserves;
-    } else if (c->to != NULL) {
+    }
+    if ((fields & CB_FIELD_BIT(note)) != 0 && c->to != NULL) {
         command.note = cb_span_str(c->to);
+    }
+    if (c->move != NULL) {
+        jobs_move_fill(c->move, &command);
     }
     return command;
 }
 
+static bool shows_effect(const struct jobs_change *c,
+                         const struct seen_job *j,
+                         const struct ctl_job *now,
+                         bool is_resent)
+{
+    switch (jobs_action_of(j->op)->effect) {
+    case JOBS_DELETES:
+        return false;
+    case JOBS_BURIES:
+        return now->row.state == CB_STATE_BURIED;
+    case JOBS_RETRIES:
+        return now->row.kicks != j->kicks;
+    case JOBS_MOVES: /* another operator's move may have had other values */
+        return is_resent &&
+               (c->to != NULL ? strcmp(now->tube, c->to) == 0 : now->row.reserves != j->reserves);
+    }
+    CB_UNREACHABLE("the effect of an action");
+}
+
 /* The tool resends an operation after a failover, and another operator may have been faster. A
  * worker may even have finished a job that the first request has made ready. */
-static enum jobs_result
-find_effect(struct ctl_queue *q, const struct seen_job *j, bool is_resent, bool is_by_id)
+static enum jobs_result find_effect(struct ctl_queue *q,
+                                    const struct jobs_change *c,
+                                    const struct seen_job *j,
+                                    bool is_resent)
 {
+    enum jobs_effect effect = jobs_action_of(j->op)->effect;
+    bool is_by_id = c->source == JOBS_BY_ID;
     struct ctl_job now;
     if (!by_nodes_read(q, j->id, false, &now)) {
         if (!q->is_missing) {
             return JOBS_UNKNOWN;
         }
         cb_buf_clear(q->error);
-        bool is_done = is_resent ? j->op != CB_OP_JOB_BURY : is_by_id && j->op == CB_OP_JOB_DELETE;
+        bool is_done = is_resent ? effect != JOBS_BURIES : is_by_id && effect == JOBS_DELETES;
         return is_done ? JOBS_DONE : JOBS_GONE;
     }
-    bool has_effect = j->op == CB_OP_JOB_BURY
-                          ? now.row.state == CB_STATE_BURIED
-                          : j->op != CB_OP_JOB_DELETE && now.row.kicks != j->kicks;
-    return has_effect && (is_resent || is_by_id) ? JOBS_DONE : JOBS_CHANGED;
+    return (is_resent || is_by_id) && shows_effect(c, j, &now, is_resent) ? JOBS_DONE
+                                                                          : JOBS_CHANGED;
+}
+
+static enum jobs_result result_of(const struct jobs_change *c, const struct cb_reply *reply)
+{
+    if (reply->code == CB_REPLY_DONE) {
+        return JOBS_DONE;
+    }
+    if (c->move != NULL && reply->count == CB_MOVE_ORDERED) {
+        return JOBS_ORDERED;
+    }
+    return c->move != NULL && reply->count == CB_MOVE_KEY_WAITS ? JOBS_KEY_WAITS : JOBS_CHANGED;
 }
 
 bool by_nodes_change(struct ctl_queue *q, const struct jobs_change *c)
 {
+    if (c->move != NULL && !jobs_move_prepare(c->move, q)) {
+        return false;
+    }
     struct cb_command *commands = cb_calloc(c->n, sizeof(*commands));
     struct cb_reply *replies = cb_calloc(c->n, sizeof(*replies));
     uint64_t revisions[CTL_BATCH_MAX];
@@ -88,9 +126,10 @@ bool by_nodes_change(struct ctl_queue *q, const struct jobs_change *c)
                     ctl_leader_level(q->leader) >= cb_op_specs[CB_OP_JOB_KICK].level;
     for (size_t i = 0; ok && i < c->n; i++) {
         struct seen_job *j = &c->jobs[i];
-        j->result = (uint8_t)(replies[i].code == CB_REPLY_DONE ? JOBS_DONE
-                              : looks_up ? find_effect(q, j, is_resent, c->source == JOBS_BY_ID)
-                                         : JOBS_CHANGED);
+        j->result = (uint8_t)result_of(c, &replies[i]);
+        if (j->result == JOBS_CHANGED && looks_up) {
+            j->result = (uint8_t)find_effect(q, c, j, is_resent);
+        }
         ok = j->result != JOBS_UNKNOWN;
         is_full |= replies[i].code == CB_REPLY_FULL;
     }
@@ -98,7 +137,7 @@ bool by_nodes_change(struct ctl_queue *q, const struct jobs_change *c)
     cb_free(replies);
     return ok && (!is_full ||
                   CB_FAIL(q->error, "the cluster is too full for more tubes; let workers finish "
-                                    "the jobs that are ready, or name one tube with --to"));
+                                    "the jobs that are ready, or name an existing tube with --to"));
 }
 
 bool by_nodes_pause(struct ctl_queue *q, const char *tube, uint32_t seconds)

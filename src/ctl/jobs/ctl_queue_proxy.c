@@ -86,18 +86,46 @@ static bool delete_here(struct beanstalk *p, const struct jobs_change *c)
     return ok;
 }
 
+static bool move(struct beanstalk *p, const struct jobs_move *m, struct seen_job *j)
+{
+    char priority[16] = "-", delay[16] = "-";
+    if (m->has_priority) {
+        (void)snprintf(priority, sizeof(priority), "%" PRIu32, m->priority);
+    }
+    if (m->has_time) {
+        (void)snprintf(delay, sizeof(delay), "%" PRIu32,
+                       (uint32_t)((jobs_move_left_ns(m) + CB_NS_PER_S - 1) / CB_NS_PER_S));
+    }
+    if (!beanstalk_ask(p, "coolbeans-move %" PRIu64 " %s %s", j->id, priority, delay)) {
+        return false;
+    }
+    if (beanstalk_said(p, "INTERNAL_ERROR") || beanstalk_said(p, "UNKNOWN_COMMAND")) {
+        return CB_FAIL(p->error,
+                       "cannot move job %" PRIu64 ": it is on a beanstalkd, or the proxy or a "
+                       "member runs a release before 0.9.0; see 'coolbeans upgrade-plan'",
+                       j->id);
+    }
+    return take_reply(p, "MOVED", j);
+}
+
 bool by_proxy_change(struct ctl_queue *q, const struct jobs_change *c)
 {
     struct beanstalk *p = &q->proxy;
     struct seen_job *j = c->jobs;
-    CB_ASSERT(j->op == CB_OP_JOB_DELETE || c->n == 1);
-    if (j->op == CB_OP_JOB_BURY) {
+    const struct jobs_action *action = jobs_action_of(j->op);
+    CB_ASSERT(action->by_proxy >= (c->n == 1 ? JOBS_PROXY_SINGLE : JOBS_PROXY_LISTED));
+    switch (action->effect) {
+    case JOBS_DELETES:
+        return delete_here(p, c);
+    case JOBS_BURIES:
         return beanstalk_ask(p, "bury-if %" PRIu64 " %s", j->id, ctl_text_state(j->state)) &&
                (older_is_needed(p) ? older_bury(p, j) : take_reply(p, "BURIED", j));
+    case JOBS_RETRIES:
+        return beanstalk_ask(p, "kick-job %" PRIu64, j->id) && take_reply(p, "KICKED", j);
+    case JOBS_MOVES:
+        return move(p, c->move, j);
     }
-    return j->op == CB_OP_JOB_DELETE
-               ? delete_here(p, c)
-               : beanstalk_ask(p, "kick-job %" PRIu64, j->id) && take_reply(p, "KICKED", j);
+    CB_UNREACHABLE("the effect of an action");
 }
 
 /* Only the plain delete takes a job whose worker has lost its proxy. */

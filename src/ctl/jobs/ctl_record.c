@@ -27,7 +27,7 @@ static const struct step_names *names_of(const struct wire_step *step)
 
 const char *ctl_record_step_text(const struct wire_step *step)
 {
-    return names_of(step)->text;
+    return step->is_move ? names[CB_STEP_MOVED].text : names_of(step)->text;
 }
 
 const struct wire_step *ctl_record_end(const struct wire_record *r)
@@ -100,12 +100,25 @@ void ctl_record_print_error(struct cb_buf *out, struct cb_span text, size_t widt
                                                                      : "...");
 }
 
+static void print_move(struct cb_buf *out, const struct wire_step *s)
+{
+    cb_buf_append_str(out, s->text.len > 0 ? " to " : "");
+    ctl_text_escape(out, s->text, SIZE_MAX);
+    cb_buf_printf(out, ", priority %" PRIu32 ", %s", s->priority,
+                  s->left_ms > 0 ? "due " : "ready");
+    if (s->left_ms > 0) {
+        ctl_record_print_time(out, s->at_ms + s->left_ms + 500);
+    }
+}
+
 static void print_step(struct cb_buf *out, const struct wire_step *s)
 {
     ctl_record_print_time(out, s->at_ms);
     cb_buf_printf(out, ".%03" PRIu64 "  %s", s->at_ms % 1000, ctl_record_step_text(s));
     struct cb_span client = s->host.len > 0 ? s->host : s->worker;
-    if (s->kind == CB_STEP_RESERVED || s->kind == CB_STEP_ERROR) {
+    if (s->is_move) {
+        print_move(out, s);
+    } else if (s->kind == CB_STEP_RESERVED || s->kind == CB_STEP_ERROR) {
         cb_buf_printf(out, ", attempt %" PRIu32 ", on ", s->attempt);
         ctl_text_escape(out, client.len > 0 ? client : cb_span_str("an unknown host"), SIZE_MAX);
     } else if (s->kind == CB_STEP_DELETED_BY_OTHER && client.len > 0) {
@@ -129,7 +142,11 @@ void ctl_record_print_steps(struct cb_buf *out, const struct wire_record *r)
             cb_buf_printf(out, "(%" PRIu64 " more step%s)\n", r->steps_dropped,
                           ctl_text_plural(r->steps_dropped));
         }
-        print_step(out, &r->steps[i]);
+        bool begins_edit = r->steps[i].kind == CB_STEP_RESERVED && i + 1 < r->n_steps &&
+                           r->steps[i + 1].kind == CB_STEP_RELEASED && r->steps[i + 1].is_move;
+        if (!begins_edit) {
+            print_step(out, &r->steps[i]);
+        }
     }
 }
 
@@ -174,7 +191,7 @@ void ctl_record_json_coverage(json_t *object, const struct ctl_coverage *c)
 static json_t *step_json(const struct wire_step *s)
 {
     json_t *object =
-        json_pack("{s:s,s:s}", "step", names_of(s)->name, "description", names_of(s)->text);
+        json_pack("{s:s,s:s}", "step", names_of(s)->name, "description", ctl_record_step_text(s));
     ctl_json_set_number(object, "time_ms", s->at_ms);
     ctl_json_set_number(object, "attempt", s->attempt);
     if (s->text.len > 0) {
@@ -183,6 +200,10 @@ static json_t *step_json(const struct wire_step *s)
                      : s->kind == CB_STEP_PUT ? "schedule"
                                               : "tube",
                      ctl_json_any_text(s->text));
+    }
+    if (s->is_move) {
+        ctl_json_set_number(object, "priority", s->priority);
+        ctl_json_set_number(object, "due_ms", s->at_ms + s->left_ms);
     }
     if (s->kind == CB_STEP_RESERVED || s->kind == CB_STEP_ERROR ||
         s->kind == CB_STEP_DELETED_BY_OTHER) {

@@ -43,19 +43,12 @@ bool jobs_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const c
     return by_proxy ? by_proxy_pause(q, tube, seconds, warning) : by_nodes_pause(q, tube, seconds);
 }
 
-bool jobs_can_change(enum cb_op op, const struct wire_job_row *job)
-{
-    return job->state != CB_STATE_RESERVED &&
-           (op != CB_OP_JOB_KICK || job->state != CB_STATE_READY) &&
-           (op != CB_OP_JOB_BURY || job->state != CB_STATE_BURIED) &&
-           (op != CB_OP_REDRIVE || job->state == CB_STATE_BURIED || job->origin.len > 0);
-}
-
 /* Only a delete needs the revision: it would take a newer put's work. */
 struct seen_job jobs_seen(enum cb_op op, const struct wire_job_row *job)
 {
+    bool deletes = jobs_action_of(op)->effect == JOBS_DELETES;
     return (struct seen_job){.id = job->id,
-                             .revision = op == CB_OP_JOB_DELETE ? job->revision : CB_REVISION_FINAL,
+                             .revision = deletes ? job->revision : CB_REVISION_FINAL,
                              .kicks = (uint32_t)job->kicks,
                              .reserves = (uint32_t)job->reserves,
                              .op = (uint8_t)op,
@@ -66,10 +59,10 @@ struct seen_job jobs_seen(enum cb_op op, const struct wire_job_row *job)
 bool jobs_change(struct ctl_queue *q, struct jobs_change *c)
 {
     enum ctl_work work = c->source == JOBS_LISTED ? CTL_WORK_CLEAR : q->targets->route.work;
+    enum jobs_by_proxy needed = c->source == JOBS_LISTED ? JOBS_PROXY_LISTED : JOBS_PROXY_SINGLE;
     for (const struct seen_job *j = c->jobs; j < c->jobs + c->n; j++) {
-        if (j->op == CB_OP_REDRIVE || j->state == CB_STATE_RESERVED ||
-            j->revision > CB_REVISION_FINAL ||
-            (c->source == JOBS_LISTED && j->op != CB_OP_JOB_DELETE)) {
+        if (jobs_action_of(j->op)->by_proxy < needed || c->to != NULL ||
+            j->state == CB_STATE_RESERVED || j->revision > CB_REVISION_FINAL) {
             work = CTL_WORK_OPERATION;
         }
     }
@@ -84,17 +77,30 @@ check_job(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *job, bo
     if (force && job->state == CB_STATE_RESERVED) {
         return ctl_admin_check_release(q->leader, q->targets, op, "--force");
     }
-    if (jobs_can_change(op, job)) {
-        return op != CB_OP_REDRIVE ||
-               ctl_admin_check_release(q->leader, q->targets, op, "redriving jobs");
+    const struct jobs_action *action = jobs_action_of(op);
+    if (!jobs_can_change(op, job)) {
+        return CB_FAIL(q->error, "job %" PRIu64 " is %s; %s", job->id, ctl_text_state(job->state),
+                       action->refusal);
     }
-    return CB_FAIL(
-        q->error, "job %" PRIu64 " is %s; %s", job->id, ctl_text_state(job->state),
-        op == CB_OP_REDRIVE ? "only buried jobs and waiting dead letters can be redriven"
-        : op == CB_OP_JOB_KICK
-            ? "only buried and delayed jobs can be kicked, and reserved ones with --force"
-        : op == CB_OP_JOB_BURY ? "'coolbeans bury --force' takes it from its worker"
-                               : "'coolbeans delete --force' takes it from its worker");
+    return action->by_proxy != JOBS_PROXY_NONE ||
+           ctl_admin_check_release(q->leader, q->targets, op, action->feature);
+}
+
+static void explain_result(struct ctl_queue *q, const struct seen_job *j, const char *to)
+{
+    cb_buf_printf(q->error, "job %" PRIu64 " ", j->id);
+    if (j->result == JOBS_ORDERED) {
+        cb_buf_append_str(q->error, "is in an ordered group, and cannot leave its tube");
+    } else if (j->result == JOBS_KEY_WAITS) {
+        cb_buf_printf(q->error, "has a unique key that already waits in %s", to);
+    } else if (j->result == JOBS_CHANGED) {
+        cb_buf_append_str(q->error, "has changed meanwhile");
+    } else if (q->route.leader == CTL_LEADER_MIGRATING) {
+        cb_buf_append_str(q->error, "is still on beanstalkd, or was deleted meanwhile");
+    } else {
+        cb_buf_append_str(q->error, "was deleted meanwhile");
+    }
+    cb_buf_append_str(q->error, "; nothing was done");
 }
 
 enum jobs_result
@@ -104,7 +110,7 @@ jobs_change_one(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job, s
     c.jobs = &seen;
     c.n = 1;
     c.tube = job->tube;
-    if (op == CB_OP_JOB_BURY && seen.state == CB_STATE_BURIED) {
+    if (jobs_action_of(op)->effect == JOBS_BURIES && seen.state == CB_STATE_BURIED) {
         return JOBS_DONE;
     }
     if (!check_job(q, op, &job->row, c.force)) {
@@ -114,8 +120,7 @@ jobs_change_one(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job, s
         return JOBS_UNKNOWN;
     }
     if (seen.result != JOBS_DONE) {
-        cb_buf_printf(q->error, "job %" PRIu64 " %s meanwhile; nothing was done", seen.id,
-                      seen.result == JOBS_GONE ? "was deleted" : "has changed");
+        explain_result(q, &seen, c.to);
     }
     return seen.result;
 }
@@ -138,6 +143,7 @@ static enum jobs_result delete_abandoned(struct ctl_queue *q, const struct wire_
 enum jobs_result jobs_change_id(
     struct ctl_queue *q, enum cb_op op, uint64_t id, uint32_t state, struct jobs_change c)
 {
+    enum jobs_effect effect = jobs_action_of(op)->effect;
     c.source = JOBS_BY_ID;
     for (int tries = 1;; tries++) {
         struct ctl_job job;
@@ -151,7 +157,7 @@ enum jobs_result jobs_change_id(
         }
         job.row.revision = CB_REVISION_FINAL;
         enum jobs_result result = JOBS_CHANGED;
-        if (op == CB_OP_JOB_DELETE && job.row.state == CB_STATE_RESERVED && !c.force) {
+        if (effect == JOBS_DELETES && job.row.state == CB_STATE_RESERVED && !c.force) {
             result = delete_abandoned(q, &job.row);
         }
         if (result == JOBS_CHANGED) {
@@ -162,7 +168,7 @@ enum jobs_result jobs_change_id(
                     "warning: job %" PRIu64 " was reserved; its worker may still be running it\n",
                     id);
         }
-        if (result == JOBS_DONE && op == CB_OP_JOB_BURY && job.row.state == CB_STATE_DELAYED) {
+        if (result == JOBS_DONE && effect == JOBS_BURIES && job.row.state == CB_STATE_DELAYED) {
             fprintf(stderr, "warning: job %" PRIu64 " was delayed, and has lost its due time\n",
                     id);
         }

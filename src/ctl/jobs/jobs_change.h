@@ -7,20 +7,28 @@
 #define CB_CTL_JOBS_JOBS_CHANGE_H
 
 #include "common/base/cb_extras.h"
-#include "ctl/jobs/ctl_queue.h"
+#include "ctl/jobs/jobs_action.h"
+#include "ctl/jobs/jobs_move.h"
 
 /* Other clients' commands wait behind no more than these. */
 #define CTL_BATCH_MAX 1000
 
 /* To tell GONE from CHANGED takes a request for each job, so a batch can have CHANGED for both. */
-enum jobs_result { JOBS_UNKNOWN, JOBS_DONE, JOBS_CHANGED, JOBS_GONE };
+enum jobs_result {
+    JOBS_UNKNOWN,
+    JOBS_DONE,
+    JOBS_CHANGED,
+    JOBS_GONE,
+    JOBS_ORDERED, /* these two as in enum cb_move_refusal */
+    JOBS_KEY_WAITS,
+};
 
 struct seen_job {
     uint64_t id, revision;
     uint32_t kicks, reserves;
     uint64_t place; /* this and `tube` are for the order of a list */
     uint32_t tube;
-    uint8_t op;    /* JOB_DELETE, JOB_BURY, JOB_KICK or REDRIVE */
+    uint8_t op;    /* one of jobs_action.h */
     uint8_t state; /* 0: any that the operation can change */
     bool is_dead_letter;
     uint8_t result; /* enum jobs_result */
@@ -30,15 +38,14 @@ struct jobs_change {
     struct seen_job *jobs;
     size_t n;
     const char *tube; /* of all these jobs */
-    const char *to;   /* of a redrive; NULL: each job's origin, or else its own tube */
+    const char *to;   /* of a redrive or a move; NULL: each job's origin, or else its own tube */
+    struct jobs_move *move; /* NULL unless it is a move */
     enum { JOBS_LISTED, JOBS_OPENED, JOBS_BY_ID } source;
     bool force;             /* a single job may be reserved */
     bool skips_reruns;      /* skips a job that was reserved since it was seen */
     uint64_t policies_seen; /* 1 + their version at the first check; keep it between batches */
 };
 
-/* Returns whether the operation applies to the job without force. */
-bool jobs_can_change(enum cb_op op, const struct wire_job_row *job);
 struct seen_job jobs_seen(enum cb_op op, const struct wire_job_row *job);
 /* Changes at most CTL_BATCH_MAX jobs, and sets their results. */
 CB_MUST_USE bool jobs_change(struct ctl_queue *q, struct jobs_change *c);

@@ -45,6 +45,7 @@ ROWS = {
     "work": ("to-work -- ../run-once", [0], "{tube}"),
     "delete": ("{job}", [0], "deleted 1"),
     "kick": ("1", [0], "kicked 1"),
+    "move": ("1 --priority 5", [0], "moved 1"),
     "bury": ("1", [0], "buried 1"),
     "pause": ("{tube} 0", [0], "resumed"),
     "clear": ("new --yes", [0], "deleted"),

@@ -17,7 +17,8 @@ def help_is_wrapped_and_has_examples(options):
         check(max(map(len, text.splitlines())) <= 80, text)
         check(f"coolbeans {command['name']}" in text.partition("Examples:")[2], text)
         if command["alias"]:
-            equal(run(options, command["alias"], "--help").stdout, text, "the help of the alias")
+            operands = ["n1=host:11301"] * (command["alias"] == "move")  # without them, it is the command on jobs
+            equal(run(options, command["alias"], *operands, "--help").stdout, text, "the help of the alias")
 
 
 def the_overview_fits_a_screen_and_names_every_command(options):

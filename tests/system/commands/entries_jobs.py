@@ -98,6 +98,27 @@ class KickSelected(WithJobs):
         expect(self.c, self.name, self.ready + kicked, left, self.delayed)
 
 
+class Move(WithJobs):
+    command, each = "move", 600
+
+    def arguments(self, nth):
+        return [self.name, "--to", f"{self.name}-new", self.c.via_nodes]
+
+    def verify(self, results):
+        expect(self.c, self.name, buried=self.buried)
+        expect(self.c, f"{self.name}-new", ready=self.ready, delayed=self.delayed)
+
+
+class MoveIds(WithJobs):
+    command, each = "move", 10
+
+    def arguments(self, nth):
+        return [*self.jobs["ready"].values(), "--delay=1d", self.c.via_proxy]
+
+    def verify(self, results):
+        expect(self.c, self.name, buried=self.buried, delayed=self.ready + self.delayed)
+
+
 class DeleteByForce(Entry):
     """`bury --force` and `kick --force` have the same code."""
 
@@ -209,5 +230,5 @@ class Bench(Entry):
         check(left == 0 or any(result.code == KILLED for result in results), f"{left} jobs are left in {tubes}")
 
 
-ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, PauseGroup, Clear,
-           Dashboard, DashboardRetry, Bench]
+ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, Move, MoveIds, DeleteByForce, Pause, PauseUnknown, PauseGroup,
+           Clear, Dashboard, DashboardRetry, Bench]

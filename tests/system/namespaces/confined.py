@@ -40,6 +40,7 @@ COMMANDS = {
     "delete": ["{id}", "{id} --force"],
     "kick": ["{id}", "{id} --force", "mail"],
     "bury": ["{id}", "{id} --force", "mail --grep e"],
+    "move": ["{id} --priority 1", "{id} --to mail --yes", "mail --delay 1h --yes"],
     "pause": ["mail 1h"],
     "clear": ["mail --yes"],
     "redrive": ["mail", "guests"],
@@ -80,6 +81,7 @@ OPERATIONS = {
     "JOB_DELETE": [JOB, {**JOB, 16: 1}],
     "JOB_BURY": [JOB, {**JOB, 16: 1}],
     "JOB_KICK": [JOB, {**JOB, 16: 1}],
+    "JOB_MOVE": [{**JOB, 21: "shop/mail"}, {**JOB, 21: "blog/other"}],
     "REDRIVE": [{4: "{id}", 10: "{tube}"}, {4: "{id}", 10: "{tube}", 21: "blog/mail"}],
     "TUBE_PAUSE": [{10: "{tube}", 6: 600}],
     "GROUP_PAUSE": [{10: "{tube}", 11: "g", 6: 600}],
@@ -94,7 +96,7 @@ TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
           "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job",
           "outage", "unfinished", "retry-count", "retry", "bury-count", "bury", "take", "pause-group",
-          "run-schedule", "pause-schedule", "resume-schedule"}
+          "run-schedule", "pause-schedule", "resume-schedule", "move", "move-caveats"}
 OUTSIDE = f"{SECRET}-letters"  # the operator's dead-letter tube
 TAILS_MAX = 32  # JOBS_READERS_MAX
 
@@ -197,6 +199,7 @@ def routes(team, ids):
     with team.dashboard() as url:
         for method, name in found:
             target = "&group=g" * (name == "pause-group") + "&schedule=nightly" * name.endswith("-schedule")
+            target += "&to=mail" * name.startswith("move")
             for query in [f"id={job}&tube=mail&time=60{target}" for job in ids] + ["condition=failed"]:
                 try:
                     reply = DIRECT.open(urllib.request.Request(f"{url}{name}?{query}", method=method), timeout=30)

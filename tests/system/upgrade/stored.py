@@ -147,6 +147,8 @@ def go_on_with(options, path):
         look(client, path)
         if has_level(path, 3):
             look_at_level_3(c)
+        if has_level(path, 10):
+            stored_policies.use_level_10(c)
         if has_level(path, 9):
             stored_policies.check_edit(c)
         if has_level(path, 6):

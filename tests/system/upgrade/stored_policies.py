@@ -1,4 +1,4 @@
-"""What stored.py --make adds for feature levels 6 to 9, and how it must behave later."""
+"""What stored.py --make adds for feature levels 6 to 10, and how it must behave later."""
 
 import select
 import time
@@ -15,6 +15,7 @@ POLICIES = {
     "slow": ["rate=1/5s"],
     "ledger": ["group=json:id", "ordered=yes", "turns=no"],
     "gated": ["group=json:0", f"group-rate=1/{LONGEST}", f"group-backoff={LONGEST}"],
+    "settled": ["unique=body", "on-duplicate=update", "debounce=1h", "max-wait=5m"],
 }
 REMEMBERED, IN_DOUBT, RECEIVED, WAITING, ABANDONED = range(1, 6)
 FIRST_IDS, LAST_IDS = 7, 2  # the job ids that fill_first and fill_last take
@@ -74,6 +75,8 @@ def fill_last(c):
     c.cleanup.enter_context(put_unread(c, b"open"))
     delete_resent(c, LAST_IDS)
     time.sleep(2)  # the time within which the proxy reports an acknowledged reply
+    c.tool("move", WAITING, "--delay=1h", c.via_proxy)
+    c.tool("move", WAITING, "--delay=0", "--priority=7", c.via_nodes)
 
 
 def use_level_7(c):
@@ -88,6 +91,16 @@ def use_level_7(c):
         client.release(WAITING)
         client.use("latest")
         equal(client.peek_state("ready")[0], newer, "the job that is left after the retry of a stored one")
+
+
+def use_level_10(c):
+    check("max-wait=5m" in c.tool.text("policy", "export", c.via_nodes), "the key max-wait is lost")
+    with c.client() as client:
+        equal([client.stats_job(WAITING)[key] for key in ("state", "pri")], ["ready", 7], "the moved job")
+        client.use("settled")
+        job, _ = client.put(b"x", delay=60), client.put(b"x", delay=600)
+        check(client.stats_job(job)["time-left"] > 60, "the key debounce is lost")
+        client.delete(job)
 
 
 def check_edit(c):

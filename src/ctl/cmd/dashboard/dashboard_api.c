@@ -56,6 +56,18 @@ static json_t *get_policy(struct ctl_queue *q, const struct dashboard_args *a)
     return answer;
 }
 
+static json_t *get_move_caveats(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    struct ctl_policies policies = {0};
+    struct cb_buf text = CB_BUF_NULL;
+    bool ok = ctl_policies_read(q->leader, &policies);
+    if (ok && a->to != NULL) {
+        jobs_move_compare_tubes(&text, &policies, a->tube, a->to);
+    }
+    ctl_policies_fini(&policies);
+    return ok ? json_pack("{s:o}", "caveats", ctl_json_take_text(&text)) : NULL;
+}
+
 static json_t *get_groups(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_tubes one = {0};
@@ -96,7 +108,7 @@ static bool read_unchanged(struct ctl_queue *q, const struct dashboard_args *a, 
 static json_t *post_job(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_job job;
-    const struct jobs_change c = {.source = JOBS_OPENED};
+    const struct jobs_change c = {.source = JOBS_OPENED, .to = a->to, .move = a->move};
     bool ok = a->state == 0
                   ? jobs_change_id(q, a->op, a->id, 0, c) == JOBS_DONE
                   : read_unchanged(q, a, &job) && jobs_change_one(q, a->op, &job, c) == JOBS_DONE;
@@ -167,11 +179,13 @@ static const struct route {
     {"GET", "redrive-count", dashboard_get_count, .needs_tube = true, .op = CB_OP_REDRIVE},
     {"GET", "retry-count", dashboard_get_count, true, CB_OP_REDRIVE, .spares_planned = true},
     {"GET", "bury-count", dashboard_get_count, true, CB_OP_JOB_BURY, .spares_planned = true},
+    {"GET", "move-caveats", get_move_caveats, .needs_tube = true, .op = CB_OP_JOB_MOVE},
     {"POST", "retry", dashboard_post_batch, .op = CB_OP_REDRIVE},
     {"POST", "bury", dashboard_post_batch, .op = CB_OP_JOB_BURY},
     {"POST", "take", post_take, .needs_tube = false},
     {"POST", "delete", post_job, .op = CB_OP_JOB_DELETE},
     {"POST", "kick", post_job, .op = CB_OP_JOB_KICK},
+    {"POST", "move", post_job, .op = CB_OP_JOB_MOVE},
     {"POST", "kick-buried", post_kick_buried, .needs_tube = true},
     {"POST", "pause", post_pause, .needs_tube = true},
     {"POST", "pause-group", post_pause_group, .needs_tube = true},
@@ -239,6 +253,18 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
 }
 
+/* The page sends a Unix time, so the zones of the browser and this host need not agree. */
+static bool read_move(const struct http_request *r, struct dashboard_args *a, struct cb_buf *error)
+{
+    const char *at = optional_arg(r, "at_ms"), *priority = optional_arg(r, "priority");
+    uint64_t at_ms;
+    a->to = optional_arg(r, "to");
+    return (at == NULL || (ctl_text_read_number(at, "a time", &at_ms, error) &&
+                           jobs_move_set_time(a->move, at_ms, error))) &&
+           (priority == NULL || jobs_move_set_priority(a->move, priority, error)) &&
+           (a->to == NULL || ctl_text_check_tube(a->to, error));
+}
+
 static bool spans_tubes(const struct route *route, const struct dashboard_args *a)
 {
     return a->tube[0] == '\0' &&
@@ -271,6 +297,13 @@ static struct path describe_target(const struct route *route, const struct dashb
     if (route->answer == post_pause_group) {
         return files_path("tube=%s group=%s seconds=%" PRIu32, a->tube, cb_log_quote(a->group).text,
                           a->seconds);
+    }
+    if (a->move != NULL) {
+        const struct http_request *r = a->call->request;
+        return files_path("job=%" PRIu64 " to=%s priority=%s at_ms=%s", a->id,
+                          cb_log_quote(arg(r, "to", "")).text,
+                          cb_log_quote(arg(r, "priority", "")).text,
+                          cb_log_quote(arg(r, "at_ms", "")).text);
     }
     if (route->answer == post_pause) {
         return files_path("tube=%s seconds=%" PRIu32, a->tube, a->seconds);
@@ -312,7 +345,7 @@ run_logged(struct ctl_queue *q, const struct route *route, const struct dashboar
 }
 
 /* Returns the status, and writes the body. */
-static unsigned answer_call(struct dashboard_args *a, struct cb_buf *body)
+static unsigned answer_call(struct dashboard_args *a, struct jobs_move *move, struct cb_buf *body)
 {
     const struct route *route = find_route(a->call);
     struct ctl_queue *q = a->overview->queue;
@@ -326,7 +359,9 @@ static unsigned answer_call(struct dashboard_args *a, struct cb_buf *body)
         cb_buf_append_str(body, "you have read-only access");
         return 403;
     }
+    a->move = route->op == CB_OP_JOB_MOVE ? move : NULL;
     if (!read_args(a->call->request, a, body) ||
+        (a->move != NULL && !read_move(a->call->request, a, body)) ||
         (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body))) {
         return 400;
     }
@@ -354,6 +389,7 @@ static unsigned answer_call(struct dashboard_args *a, struct cb_buf *body)
 void dashboard_api_answer(struct dashboard_overview *overview, struct dashboard_call *call)
 {
     struct dashboard_args a = {.call = call, .overview = overview};
-    call->reply.status = answer_call(&a, &call->reply.body);
+    struct jobs_move move = {0};
+    call->reply.status = answer_call(&a, &move, &call->reply.body);
     call->reply.content_type = call->reply.status == 200 ? "application/json" : NULL;
 }

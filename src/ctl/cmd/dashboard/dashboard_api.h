@@ -10,6 +10,7 @@
 #include "common/http/http.h"
 #include "ctl/cmd/dashboard/dashboard_overview.h"
 #include "ctl/cmd/dashboard/dashboard_users.h"
+#include "ctl/jobs/jobs_move.h"
 
 struct dashboard_call {
     struct http_request *request;
@@ -31,8 +32,10 @@ struct dashboard_args {
     bool is_search; /* `grep` also matches as --where does */
     uint32_t state, condition, order, sort, seconds;
     uint64_t id, from, list, below_id, kicks, reserves, fingerprint;
-    uint64_t kind;     /* of failed jobs, as dashboard_get_failures gives it; 0: any */
-    uint64_t expected; /* the schedule's manual runs, as the page saw them */
+    uint64_t kind;          /* of failed jobs, as dashboard_get_failures gives it; 0: any */
+    uint64_t expected;      /* the schedule's manual runs, as the page saw them */
+    const char *to;         /* the new tube of a move, or NULL */
+    struct jobs_move *move; /* and its other values */
 };
 
 /* Returns whether the call makes or prepares a change. Any thread may call this. */

@@ -172,7 +172,7 @@ json_t *dashboard_post_batch(struct ctl_queue *q, const struct dashboard_args *a
         ctl_action_fini(c);
     }
     json_t *answer = json_pack("{s:I,s:b}", "done", (json_int_t)c->done, "has_more", next != 0);
-    if (a->op == CB_OP_JOB_DELETE) {
+    if (a->op == CB_OP_JOB_DELETE) { /* for callers written for 0.2.0 */
         ctl_json_set_number(answer, "deleted", c->done - before);
         ctl_json_set_number(answer, "next", next);
     }

@@ -4,7 +4,7 @@ import { agrees, showDialog } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { linkTo, updateAddress } from "./page_links.js";
 import { api, view } from "./page_state.js";
-import { CAUSES, OUTSIDE_ADVICE, SYMFONY_ADVICE, count, endOf, indentJson, number, time, timeOfDay, visible } from "./page_text.js";
+import { CAUSES, OUTSIDE_ADVICE, SYMFONY_ADVICE, count, dueTime, endOf, indentJson, number, time, timeOfDay, visible } from "./page_text.js";
 
 const REFRESH_MS = 2000;
 
@@ -28,6 +28,7 @@ function factsOfWaiting(job) {
   const long = {
     Group: job.group_status?.text,
     Put: timeOfDay(job.timeline?.find(({ step }) => step === "put")?.time_ms ?? Date.now() - job.age_ms).slice(0, -3),
+    Due: dueTime(job),
     "Group blocked by job": job.group_status?.blocker?.id,
     "Failed attempts": failure.attempts,
     "Last failure": CAUSES[failure.cause],
@@ -62,14 +63,17 @@ function drawFacts(job) {
   });
 }
 
-function describeStep({ step, description, attempt, host, worker, tube, schedule }) {
+function describeStep({ step, description, attempt, host, worker, tube, schedule, priority, time_ms, due_ms }) {
+  if (due_ms) return `${description}${tube ? ` to ${tube}` : ""}, priority ${priority}, ${due_ms > time_ms ? `due ${timeOfDay(due_ms + 500)}` : "ready"}`;
   if (step === "reserved" || step === "error") return `${description}, attempt ${attempt}, on ${visible(host ?? worker) || "an unknown host"}`;
   if (step === "deleted-by-other" && (host ?? worker)) return `${description}, on ${visible(host ?? worker)}`;
   return `${description}${tube ? ` to ${tube}` : schedule ? ` by the schedule ${schedule}` : ""}`;
 }
 
 function drawSteps({ timeline = [], error }) {
-  drawRows($("job-steps"), "step", [...timeline.entries()], ([place]) => place, (row, [, step]) => {
+  const beginsEdit = (place) => timeline[place + 1]?.step === "released" && timeline[place + 1].due_ms;
+  const steps = [...timeline.entries()].filter(([place, { step }]) => step !== "reserved" || !beginsEdit(place));
+  drawRows($("job-steps"), "step", steps, ([place]) => place, (row, [, step]) => {
     // The last error is at the top of the page.
     const text = step.error === error ? step.error?.trim().split("\n", 1)[0] : step.error;
     fill(row, { time: timeOfDay(step.time_ms, true), what: describeStep(step), error: visible(text) });
@@ -109,6 +113,7 @@ function drawJob(job) {
   setText($("job-retry"), job.state === "delayed" && !job.failure ? "Run now" : "Retry");
   Object.assign($("job-take"), { hidden: job.state !== "reserved", disabled: false });
   $("job-retry").hidden = job.state === "reserved";
+  Object.assign($("job-move"), { hidden: !["ready", "delayed"].includes(job.state) || job.failure?.condition === "failed", disabled: false });
   $("job-delete").disabled = !exists || job.state === "reserved";
 }
 
@@ -137,6 +142,28 @@ function keepFresh(seen) {
   };
 }
 
+// Sends only what the user has changed, so a new priority or tube keeps the exact due time.
+async function move(job, seen) {
+  const [at, priority, to] = ["at", "priority", "to"].map((name) => $(`move-${name}`));
+  setText($("move-title"), `Move job ${job.id}`);
+  setText($("move-zone"), Intl.DateTimeFormat().resolvedOptions().timeZone);
+  at.value = dueTime(job).replace(" ", "T");
+  priority.value = job.priority;
+  to.value = job.tube;
+  const shownTime = at.value;
+  if ((await showDialog($("move"))) !== "yes") return;
+  const changes = {
+    ...(at.value && at.value !== shownTime && { at_ms: new Date(at.value).getTime() }),
+    ...(priority.valueAsNumber !== job.priority && { priority: priority.valueAsNumber }),
+    ...(to.value !== job.tube && { to: to.value }),
+  };
+  if (Object.keys(changes).length === 0) return `Job ${job.id} is unchanged.`;
+  const { caveats } = changes.to ? await api("GET", "move-caveats", { tube: job.tube, to: changes.to }) : {};
+  if (caveats && !(await agrees("Move", `job ${job.id} to ${changes.to}`, caveats))) return;
+  await api("POST", "move", { ...seen, ...changes });
+  return `Moved job ${job.id}.`;
+}
+
 let stopRefreshing = () => {};
 
 export async function openJob(id, onFailure) {
@@ -155,6 +182,7 @@ export async function openJob(id, onFailure) {
   stopRefreshing();
   view.job = null;
   updateAddress();
+  if (choice === "move") return move(job, seen);
   const effect = `It becomes ready in ${job.origin ?? job.tube}${job.can_redrive ? ", with its attempts, reserves and releases reset" : ""}.`;
   if (choice === "retry" && (await agrees(job.can_redrive ? "Retry" : "Run", `job ${id}`, effect))) {
     await api("POST", job.can_redrive ? "redrive-job" : "kick", seen);

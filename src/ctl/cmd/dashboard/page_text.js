@@ -1,6 +1,7 @@
 // Formats numbers, times and bodies.
 
 const INDENT_MAX = 12; // levels; without a limit, a deeply nested body would take gigabytes
+const JITTER_MS = 2000; // a job that is due on the minute must not appear in the one before
 
 export const number = (n) => n.toLocaleString("en", { maximumFractionDigits: n < 10 ? 1 : 0 });
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
@@ -34,6 +35,12 @@ export const endOf = (job) => job.timeline.findLast(({ step }) => step === job.e
 export function timeOfDay(ms, withMs = false) {
   const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60000);
   return Number.isNaN(local.getTime()) ? "–" : local.toISOString().slice(0, withMs ? 23 : 19).replace("T", " ");
+}
+
+// Returns a delayed job's due time, to the minute. The first call fixes it, because a search's result is drawn again and again.
+export function dueTime(job) {
+  job.due_ms ??= Date.now() + job.left_ms;
+  return job.state === "delayed" ? timeOfDay(job.due_ms + JITTER_MS).slice(0, -3) : "";
 }
 
 export const SYMFONY_ADVICE = "Only Symfony can retry its failed messages: run 'bin/console messenger:failed:retry'.";

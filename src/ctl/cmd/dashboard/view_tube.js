@@ -5,7 +5,7 @@ import { $, drawRows, fill, setText } from "./page_draw.js";
 import { past } from "./page_graphs.js";
 import { JobList } from "./page_job_list.js";
 import { api, view } from "./page_state.js";
-import { CAUSES, count, describeActivity, describeJob, number, size, time } from "./page_text.js";
+import { CAUSES, count, describeActivity, describeJob, dueTime, number, size, time } from "./page_text.js";
 
 let chosen = null; // its numbers, while it exists
 let workers = null; // those that watch it, or have lately served it
@@ -16,7 +16,7 @@ function drawJobRow(row, job) {
   const { attempts } = job.failure ?? job;
   const state = job.state === "buried" ? job.state : job.failure?.condition ?? job.state;
   const failures = attempts ? `failed ${attempts}×` : job.cause ? `reserved ${job.reserves}× · ${CAUSES[job.cause]}` : "";
-  fill(row, { ...job, ...describeJob(job), state, age: time(job.age_ms), failures });
+  fill(row, { ...job, ...describeJob(job), state, age: time(job.age_ms), failures, due: dueTime(job) && `due ${dueTime(job)}` });
 }
 
 // A worker that polls is listed only after its first job.

@@ -103,7 +103,8 @@ struct change_options {
 static enum cli_exit change_each(struct cli *cli, enum cb_op op, uint32_t state)
 {
     const struct change_options *o = cli->options;
-    struct selection_ids ids = {(const char *const *)cli->operands, 0, state, o->limit};
+    struct selection_ids ids = {
+        .words = (const char *const *)cli->operands, .state = state, .limit = o->limit};
     while (ids.words[ids.n] != NULL) {
         ids.n++;
     }
@@ -124,16 +125,11 @@ static enum cli_exit run_delete(struct cli *cli)
     return change_each(cli, CB_OP_JOB_DELETE, 0);
 }
 
-static bool looks_like_id(const char *text)
-{
-    return text != NULL && text[strspn(text, "0123456789")] == '\0';
-}
-
 static enum cli_exit run_bury(struct cli *cli)
 {
     const struct change_options *o = cli->options;
     bool is_narrow = selection_is_narrow(&o->selection);
-    bool has_ids = !is_narrow && looks_like_id(cli->operands[0]);
+    bool has_ids = !is_narrow && selection_looks_like_id(cli->operands[0]);
     struct ctl_selection s;
     if (!selection_parse(cli, &o->selection, has_ids ? NULL : cli->operands[0], &s)) {
         return CLI_USAGE;
@@ -158,7 +154,7 @@ static enum cli_exit run_kick(struct cli *cli)
     const struct change_options *o = cli->options;
     char **rest = cli->operands;
     bool is_narrow = selection_is_narrow(&o->selection);
-    bool has_ids = !is_narrow && o->tube == NULL && looks_like_id(*rest);
+    bool has_ids = !is_narrow && o->tube == NULL && selection_looks_like_id(*rest);
     const char *tube = has_ids ? NULL : o->tube != NULL ? o->tube : *rest++;
     struct ctl_selection s;
     if (!has_ids && (o->force || tube == NULL || *rest != NULL)) {

@@ -16,11 +16,6 @@
 
 #define BATCHES_PER_S 10 /* with a rate */
 
-static const char *const participles[CB_OP_END] = {[CB_OP_JOB_DELETE] = "deleted",
-                                                   [CB_OP_JOB_BURY] = "buried",
-                                                   [CB_OP_JOB_KICK] = "kicked",
-                                                   [CB_OP_REDRIVE] = "redriven"};
-
 /* Returns how long ago that is, or 0 if it is in the future. */
 static uint64_t ago_ms(struct ctl_age age, uint64_t now_ms)
 {
@@ -173,19 +168,34 @@ static void print_period(const char *event, struct ctl_period p)
     }
 }
 
-static bool is_confirmed(struct cli *cli, const struct ctl_selection *s, const struct ctl_action *a)
+static const char *name_jobs(const struct ctl_selection *s, const struct jobs_action *action)
 {
-    fprintf(stderr, "This deletes %" PRIu64 " %s job%s of %s%s.\n", a->count,
-            s->condition == CB_CONDITION_FAILED     ? "failed"
-            : s->condition == CB_CONDITION_RETRYING ? "retrying"
-            : s->state != 0                         ? ctl_text_state(s->state)
-                                                    : "ready, delayed or buried",
-            ctl_text_plural(a->count), s->tube,
+    if (s->condition != CB_CONDITION_NONE) {
+        return cb_condition_name(s->condition);
+    }
+    if (s->state != 0) {
+        return ctl_text_state(s->state);
+    }
+    return (action->states & 1U << CB_STATE_BURIED) != 0 ? "ready, delayed or buried"
+                                                         : "ready or delayed";
+}
+
+static void describe(const struct ctl_selection *s, const struct ctl_action *a)
+{
+    const struct jobs_action *action = jobs_action_of(a->op);
+    fprintf(stderr, "This %ss %" PRIu64 " %s job%s of %s%s.\n", action->name, a->count,
+            name_jobs(s, action), ctl_text_plural(a->count), s->tube,
             s->filter.group != NULL || s->filter.has_time || ctl_filter_needs_bodies(&s->filter)
                 ? ", matching the selection"
                 : "");
     print_period("were first put", s->filter.put);
     print_period("last failed", s->filter.failed);
+}
+
+static bool
+confirm_delete(struct cli *cli, const struct ctl_selection *s, const struct ctl_action *a)
+{
+    describe(s, a);
     if (s->condition != CB_CONDITION_RETRYING && a->dead_letters + a->retrying > 0) {
         fprintf(stderr, "That includes %" PRIu64 " dead letter%s and %" PRIu64 " retrying job%s.\n",
                 a->dead_letters, ctl_text_plural(a->dead_letters), a->retrying,
@@ -199,6 +209,57 @@ static bool is_confirmed(struct cli *cli, const struct ctl_selection *s, const s
                 s->condition != CB_CONDITION_NONE ? " --until selects by the last failure." : "");
     }
     return cli_confirm(cli, CLI_ASK, "Continue?");
+}
+
+static bool confirm_move(struct cli *cli, const struct ctl_selection *s, const struct ctl_action *a)
+{
+    const struct jobs_move *m = a->batch.move;
+    if (!m->has_time && a->caveats.len == 0) {
+        return true;
+    }
+    describe(s, a);
+    if (m->has_time) {
+        uint64_t left_ms = jobs_move_left_ns(m) / CB_NS_PER_MS;
+        fprintf(stderr, "They become due at %s, %s%s. %" PRIu64 " of them would run earlier",
+                ctl_time_format(m->due_ms).text, left_ms > 0 ? "in " : "which is now",
+                left_ms > 0 ? ctl_text_time(left_ms + 500).text : "", a->earlier);
+        if (left_ms > 0) {
+            fprintf(stderr, ", and %" PRIu64 " later", a->count - a->earlier);
+        }
+        fputs(".\n", stderr);
+    }
+    fprintf(stderr, "%.*s", CTL_TEXT(a->caveats));
+    return cli_confirm(cli, CLI_ASK, "Continue?");
+}
+
+/* Prints the action's warnings, and prompts if it cannot be undone. */
+static bool is_confirmed(struct cli *cli, const struct ctl_selection *s, const struct ctl_action *a)
+{
+    const struct jobs_action *action = jobs_action_of(a->op);
+    switch (action->effect) {
+    case JOBS_DELETES:
+        return a->count == 0 || confirm_delete(cli, s, a);
+    case JOBS_MOVES:
+        return a->count == 0 || confirm_move(cli, s, a);
+    case JOBS_BURIES:
+        if (a->delayed > 0) {
+            fprintf(stderr,
+                    "warning: this drops the due time of %" PRIu64 " delayed job%s, which a kick "
+                    "then makes ready at once%s\n",
+                    a->delayed, ctl_text_plural(a->delayed),
+                    s->state == 0 && s->condition == CB_CONDITION_NONE
+                        ? "; --state ready spares delayed jobs"
+                        : "");
+        }
+        return true;
+    case JOBS_RETRIES:
+        if (s->condition == CB_CONDITION_FAILED && (action->states & 1U << CB_STATE_READY) == 0) {
+            fputs("Note: kick leaves ready dead letters; 'coolbeans redrive' returns them.\n",
+                  stderr);
+        }
+        return true;
+    }
+    CB_UNREACHABLE("the effect of an action");
 }
 
 static bool apply_all(struct ctl_action *a, struct ctl_queue *q, uint64_t rate)
@@ -226,7 +287,7 @@ static bool apply_all(struct ctl_action *a, struct ctl_queue *q, uint64_t rate)
         cb_buf_printf(q->error,
                       ". At least %" PRIu64 " were %s, and the last batch may still take effect; "
                       "run it again for the rest",
-                      a->done, participles[a->op]);
+                      a->done, jobs_action_of(a->op)->participle);
     }
     return ok;
 }
@@ -234,10 +295,10 @@ static bool apply_all(struct ctl_action *a, struct ctl_queue *q, uint64_t rate)
 void selection_print_count(struct cli *cli, enum cb_op op, uint64_t n)
 {
     if (cli->json) {
-        cli_print_json(cli, ctl_json_count(participles[op], n));
+        cli_print_json(cli, ctl_json_count(jobs_action_of(op)->participle, n));
     } else {
-        cb_buf_printf(&cli->out, "%s %" PRIu64 " job%s\n",
-                      op == CB_OP_REDRIVE ? "redrove" : participles[op], n, ctl_text_plural(n));
+        cb_buf_printf(&cli->out, "%s %" PRIu64 " job%s\n", jobs_action_of(op)->past, n,
+                      ctl_text_plural(n));
     }
 }
 
@@ -248,13 +309,24 @@ static void set_unless_zero(json_t *object, const char *key, uint64_t n)
     }
 }
 
+static void note_skipped(uint64_t n, const char *reason)
+{
+    if (n > 0) {
+        fprintf(stderr, "Skipped %" PRIu64 " job%s: %s.\n", n, ctl_text_plural(n), reason);
+    }
+}
+
 static void print_result(struct cli *cli, const struct ctl_action *a, uint64_t undated)
 {
     if (cli->json) {
-        json_t *result = ctl_json_count(participles[a->op], a->done);
+        json_t *result = ctl_json_count(jobs_action_of(a->op)->participle, a->done);
         set_unless_zero(result, "skipped_unique", a->with_key);
         set_unless_zero(result, "skipped_unknown_time", undated);
-        set_unless_zero(result, "selected_recent", a->op == CB_OP_JOB_DELETE ? a->recent : 0);
+        set_unless_zero(result, "selected_recent",
+                        jobs_action_of(a->op)->effect == JOBS_DELETES ? a->recent : 0);
+        set_unless_zero(result, "skipped_not_waiting", a->not_waiting);
+        set_unless_zero(result, "skipped_ordered", a->ordered);
+        set_unless_zero(result, "skipped_duplicate", a->key_waits);
         cli_print_json(cli, result);
     } else {
         selection_print_count(cli, a->op, a->done);
@@ -280,10 +352,11 @@ static void print_result(struct cli *cli, const struct ctl_action *a, uint64_t u
                 "select such jobs by id, or with --where and no time.\n",
                 a->with_key, ctl_text_plural(a->with_key));
     }
-    if (a->done < a->count) {
-        fprintf(stderr, "Skipped %" PRIu64 " job%s: reserved, deleted or changed meanwhile.\n",
-                a->count - a->done, ctl_text_plural(a->count - a->done));
-    }
+    note_skipped(a->not_waiting, "reserved, failed, or waiting for a lost worker");
+    note_skipped(a->ordered, "no job of an ordered group can leave its tube");
+    note_skipped(a->key_waits, "a job with the same unique key waits in the new tube");
+    note_skipped(a->count - a->done - a->ordered - a->key_waits,
+                 "reserved, deleted or changed meanwhile");
 }
 
 enum cli_exit selection_act(struct cli *cli,
@@ -297,25 +370,12 @@ enum cli_exit selection_act(struct cli *cli,
     if (leader != NULL) {
         ctl_status_warn_of_migration(leader);
     }
-    if (ok && a.op == CB_OP_JOB_BURY && a.delayed > 0) {
-        fprintf(stderr,
-                "warning: this drops the due time of %" PRIu64 " delayed job%s, which a kick "
-                "then makes ready at once%s\n",
-                a.delayed, ctl_text_plural(a.delayed),
-                s->state == 0 && s->condition == CB_CONDITION_NONE
-                    ? "; --state ready spares delayed jobs"
-                    : "");
-    }
-    if (ok && a.op == CB_OP_JOB_KICK && s->condition == CB_CONDITION_FAILED) {
-        fputs("Note: kick leaves ready dead letters; 'coolbeans redrive' returns them.\n", stderr);
-    }
-    ok = ok && (a.op != CB_OP_JOB_DELETE || a.count == 0 || is_confirmed(cli, s, &a)) &&
-         apply_all(&a, q, rate);
+    ok = ok && is_confirmed(cli, s, &a) && apply_all(&a, q, rate);
     if (ok) {
         print_result(cli, &a, q->undated);
     }
     ctl_action_fini(&a);
-    return ok ? CLI_DONE : CLI_FAILED;
+    return ok && a.ordered == 0 ? CLI_DONE : CLI_FAILED;
 }
 
 /* A mistyped id stops everything before it begins. A job that refuses does not stop the others. */
@@ -331,7 +391,7 @@ enum cli_exit selection_act_on_ids(struct cli *cli,
         }
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL) {
+    if (q == NULL || (ids.approve != NULL && !ids.approve(cli, q, &ids))) {
         return CLI_FAILED;
     }
     for (; tried < ids.n && (ids.limit == 0 || done < ids.limit); tried++) {

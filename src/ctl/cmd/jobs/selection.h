@@ -50,6 +50,11 @@ static inline bool selection_is_narrow(const struct selection_options *o)
            o->older_than != NULL || o->newer_than != NULL || o->since != NULL || o->until != NULL;
 }
 
+static inline bool selection_looks_like_id(const char *text)
+{
+    return text != NULL && text[strspn(text, "0123456789")] == '\0';
+}
+
 /* `tube` may be NULL. */
 CB_MUST_USE bool selection_parse(struct cli *cli,
                                  const struct selection_options *o,
@@ -59,7 +64,7 @@ CB_MUST_USE bool selection_parse(struct cli *cli,
  * error text or time of failure is lost. */
 CB_MUST_USE bool selection_note_missed(struct ctl_queue *q, const struct ctl_selection *s);
 
-/* Lists the jobs, prompts before it deletes any, changes at most `rate` a second unless that is 0,
+/* Lists the jobs, prompts if it cannot be undone, changes at most `rate` a second unless that is 0,
  * and prints the result. */
 enum cli_exit selection_act(struct cli *cli,
                             struct ctl_queue *q,
@@ -72,6 +77,8 @@ struct selection_ids {
     size_t n;
     uint32_t state; /* 0: any */
     uint64_t limit; /* of changed jobs; 0: none */
+    /* NULL, or runs before any change. Returns false, after writing the error, to make none. */
+    bool (*approve)(struct cli *cli, struct ctl_queue *q, const struct selection_ids *ids);
 };
 
 /* Changes each job as it is now, and prints the result. */

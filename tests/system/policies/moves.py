@@ -1,0 +1,142 @@
+#!/usr/bin/env python3
+"""`coolbeans move`, `coolbeans-move` and `debounce`: what they change, skip and refuse, what the history and the audit
+log say, and what a failover, a backup and an older cluster make of them.
+
+--make writes the stored backup, with the programs in --bin.
+"""
+
+import pathlib
+import time
+
+from cbtest import releases, testing
+from cbtest.cluster import PATIENCE_S, Cluster
+from cbtest.testing import check, equal, until
+
+STORED = pathlib.Path(__file__).with_name("format-8.backup")
+LONGEST = 2**32 - 1
+HOUR = 3600
+MOVED, SETTLING = 1, 2
+
+
+def stats(client, job, *keys):
+    found = client.stats_job(job)
+    return [found[key] for key in keys]
+
+
+def check_due(client, job, seconds):
+    left = client.stats_job(job)["time-left"]
+    check(seconds - 120 < left <= seconds, f"job {job} is due in {left} s, not {seconds}")
+
+
+def by_id_on_both_routes(options):
+    with Cluster(options, "move-ids") as c, c.client() as client:
+        c.tool("policy", "set", "*", "max-attempts=1", "keep=1h", c.via_nodes)
+        for route in c.via_proxy, c.via_nodes:
+            tool = c.tool.using(route, TZ="UTC")
+            job, held = client.put(b"x", pri=9), client.reserve_job(client.put(b"held"))[0]
+            equal(tool.json("move", job, "--delay=2h"), {"moved": 1}, "the result")
+            tool("move", job, "--priority=3")
+            check_due(client, job, 2 * HOUR)
+            tool("move", job, "--at", time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(time.time() + HOUR)))
+            tool.refuses("in the past", "move", job, "--at=2020-01-01", code=2)
+            tool.refuses("reserved", "move", held, "--delay=0")
+            check_due(client, job, HOUR)
+            equal(stats(client, job, "pri", "reserves", "releases", "kicks"), [3, 0, 0, 0], "the moved job")
+        c.tool("move", job, "--to=slow", c.via_nodes)
+        check(c.lines(c.leader(), "operator.action", "action=move", "to=slow"), "the audit log lacks the move")
+        steps = until("the moves in the history", PATIENCE_S, lambda: (
+            found := c.tool.json("show", job, c.via_nodes)["timeline"])[4:] and found)
+        equal([(s["step"], s.get("priority"), s.get("tube")) for s in steps[1:]],
+              [("moved", 9, None), ("moved", 3, None), ("moved", 3, None), ("moved", 3, "slow")], "the timeline")
+        c.kill(c.leader())
+        check_due(client, job, HOUR)
+        client.ask(f"coolbeans-move {job} - 0", "MOVED")
+        equal(stats(client, job, "tube", "state", "pri"), ["slow", "ready", 3], "the job after a failover")
+
+
+def a_selection_prompts_and_skips(options):
+    with Cluster(options, "move-many", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        jobs = [client.put(b'{"tenant":%d}' % (n % 2), delay=n * HOUR) for n in range(6)]
+        client.bury(client.reserve_job(client.put(b'{"tenant":1}'))[0])
+        client.reserve_job(client.put(b'{"tenant":1}'))
+        tool.refuses("2 of them would run earlier, and 1 later", "move", "default", "--where=tenant=1", "--delay=2h",
+                     code=(1, 2))
+        check_due(client, jobs[5], 5 * HOUR)
+        equal(tool.json("move", "default", "--where=tenant=1", "--to=slow"), {"moved": 3, "skipped_not_waiting": 2},
+              "the result")
+        equal([stats(client, job, "tube")[0] for job in jobs], ["default", "slow"] * 3, "the tubes")
+        check_due(client, jobs[5], 5 * HOUR)
+        tool("move", "slow", "--delay=0", "--yes")
+        equal(client.stats_tube("slow")["current-jobs-ready"], 3, "the ready jobs")
+        tool.refuses("redrive --to", "move", "default", "--failed", "--to=slow", code=2)
+
+
+def policies_limit_a_new_tube(options):
+    with Cluster(options, "move-policies", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        tool("policy", "set", "ledger", "group=json:id", "ordered=yes")
+        tool("policy", "set", "latest*", "unique=json:id", "on-duplicate=update")
+        jobs = {}
+        for tube in "ledger", "latest-a", "latest-b":
+            client.use(tube)
+            jobs[tube] = client.put(b'{"id":1}')
+        equal(tool.json("move", "ledger", "--to=other", "--yes", code=1), {"moved": 0, "skipped_ordered": 1}, "ordered")
+        equal(tool.json("move", "latest-a", "--to=latest-b"), {"moved": 0, "skipped_duplicate": 1}, "a waiting key")
+        for what in "latest-a", jobs["latest-a"]:
+            tool.refuses("other has unique=", "move", what, "--to=other", code=(1, 2))
+        equal({tube: stats(client, job, "tube")[0] for tube, job in jobs.items()}, dict(zip(jobs, jobs)), "the tubes")
+
+
+def check_restored(c):
+    check("max-wait=5m debounce=3660d" in c.tool.text("policy", "export", c.via_nodes), "the policy is lost")
+    with c.client() as client:
+        equal(stats(client, MOVED, "tube", "state", "pri", "reserves"), ["slow", "ready", 3, 0], "the moved job")
+        waits = {tube["name"]: tube["oldest_ready_ms"] for tube in c.tool.json("tubes", c.via_nodes)["tubes"]}
+        check(stats(client, MOVED, "age")[0] - waits["slow"] // 1000 >= 2, "the job has waited since its put")
+        client.use("settling")
+        equal(client.put(b"x", delay=LONGEST), SETTLING, "the id of a debounced put")
+        check(stats(client, SETTLING, "time-left")[0] > HOUR, "the put has not postponed the job")
+
+
+def a_backup_holds_them(options):
+    with Cluster(options, "moves", nodes=1) as c, c.client() as client:
+        c.tool("policy", "set", "settling", "unique=body", "on-duplicate=update", "debounce=3660d", "max-wait=5m",
+               c.via_nodes)
+        client.put(b"moved", delay=HOUR)
+        client.use("settling")
+        client.put(b"x", delay=3000 * 24 * HOUR)
+        until("the job is older", PATIENCE_S, lambda: stats(client, MOVED, "age")[0] >= 4)
+        c.tool("move", MOVED, "--delay=0", "--priority=3", "--to=slow", c.via_nodes)
+        backup = STORED if options.make else c.dir / "backup"
+        c.tool("backup", backup, "--overwrite", c.via_nodes)
+        equal(backup.read_bytes()[8], 8, "the format")
+        seeded = Cluster(options, "moves-seeded", nodes=1)
+        c.tool("restore", backup, "--data-dir", seeded.dir / "n1", "--as", seeded.members("n1"))
+    with seeded:
+        check_restored(seeded)
+
+
+def the_stored_backup_restores(options):
+    with Cluster(options, "moves-restored", nodes=1) as c:
+        c.tool("restore", STORED, c.via_nodes)
+        check_restored(c)
+
+
+@releases.needs("0.8.0")
+def an_older_cluster_refuses(options):
+    with Cluster(options, "moves-old", nodes=1, start=False) as c:
+        c.bins["n1"] = releases.programs(options, "0.8.0")
+        with c.start_all().client() as client:
+            job = client.put(b"x", delay=HOUR)
+            client.ask(f"coolbeans-move {job} - 0", "INTERNAL_ERROR")
+            for words in (job, c.via_proxy), (job, c.via_nodes), ("default", "--yes", c.via_nodes):
+                c.tool.refuses("upgrade", "move", "--delay=0", *words)
+            check_due(client, job, HOUR)
+
+
+if __name__ == "__main__":
+    p = testing.parser(__doc__)
+    p.add_argument("--make", action="store_true")
+    testing.main([by_id_on_both_routes, a_selection_prompts_and_skips, policies_limit_a_new_tube, a_backup_holds_them,
+                  the_stored_backup_restores, an_older_cluster_refuses], testing.parse(p))
