@@ -5,11 +5,14 @@ declare(strict_types=1);
 namespace Coolbeans\Laravel;
 
 use BackedEnum;
+use DateInterval;
+use DateTimeInterface;
 use Illuminate\Contracts\Queue\QueueableEntity;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\BeanstalkdQueue;
 use LogicException;
 use ReflectionMethod;
+use RuntimeException;
 use Stringable;
 use Throwable;
 use UnitEnum;
@@ -63,6 +66,21 @@ final class Queue extends BeanstalkdQueue
         $put = fn (): int => $this->put($payload, $queue, (int) $this->secondsUntil($delay));
 
         return $this->enqueueUsing($job, $payload, $queue, $delay, $put);
+    }
+
+    /**
+     * Gives a waiting job a new delay or priority, without using a try. `$id` is what later() or push() has returned.
+     * Returns false if the job is running, has failed or is gone.
+     */
+    public function move(int|string $id, DateTimeInterface|DateInterval|int|null $delay = null, ?int $priority = null): bool
+    {
+        $seconds = $delay === null ? '-' : max(0, (int) $this->secondsUntil($delay));
+        $reply = $this->client->request(sprintf('coolbeans-move %d %s %s', $id, $priority ?? '-', $seconds));
+        if (in_array($reply->word, ['INTERNAL_ERROR', 'UNKNOWN_COMMAND'], true)) {
+            throw new RuntimeException("{$reply->refusal()->getMessage()} A move needs 0.9.0 on the proxy and every node.");
+        }
+
+        return $reply->expect('MOVED', 'NOT_FOUND')->word === 'MOVED';
     }
 
     /** @throws BulkFailed */

@@ -50,6 +50,22 @@ def queue_names_need_not_be_strings(options):
         equal(app.php("echo Queue::size(42), Queue::size(), Queue::size('mail')"), "003", "the sizes after the work")
 
 
+def a_moved_job_keeps_its_one_try(options):
+    with application(options) as app:
+        job = int(app.php("echo Queue::later(600, new Task('a'))"))
+        moves = f"""foreach ([...range(700, 706), now()->addDay(), new DateInterval('PT1H')] as $delay) {{
+                        echo (int) Queue::move({job}, $delay);
+                    }}
+                    echo (int) Queue::move({job}, priority: 3), (int) Queue::move({job + 1}, 0);"""
+        equal(app.php(moves), "1" * 10 + "0", "the results")
+        shown = app.tool.json("show", job)
+        check(shown["priority"] == 3 and 3_500_000 < shown["left_ms"] <= 3_600_000, f"the moved job is {shown}")
+        app.php(f"Queue::move({job}, priority: -1)", fails=True)
+        app.php(f"Queue::move('{job}', now()->subHour())")
+        equal(app.work("--tries=1"), ["run a"], "the runs")
+        equal(app.php(f"echo Queue::size(), (int) Queue::move({job}, 5)"), "00", "the size, and a move after the run")
+
+
 def serve_windows(app, code, windows):
     """Acts as a server that replies only to complete windows, of these sizes. It closes instead of its last reply."""
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -254,4 +270,5 @@ if __name__ == "__main__":
     testing.main([groups_reach_the_payload, bulk_is_pipelined, bulk_stops_at_a_refusal, bulk_waits_for_the_commit,
                   producers_reconnect, children_have_their_own_connections, a_dispatch_gives_up_before_a_worker,
                   block_for_waits_only_without_jobs, schedules_go_where_a_dispatch_goes,
-                  schedules_run_a_class, queue_names_need_not_be_strings, the_zip_is_complete])
+                  schedules_run_a_class, queue_names_need_not_be_strings, a_moved_job_keeps_its_one_try,
+                  the_zip_is_complete])
