@@ -4,6 +4,7 @@
 import contextlib
 import os
 import pathlib
+import secrets
 import select
 import signal
 import socket
@@ -18,7 +19,6 @@ from cbtest.tool import Tool
 from work import children, runs
 
 HANDSHAKE = {b"use": b"USING t", b"probe": b"BAD_FORMAT", b"watch": b"WATCHING 2", b"ignore": b"WATCHING 1"}
-USER = 61134  # RLIMIT_NPROC counts all processes of a user, and spares root
 
 
 class Connection:
@@ -215,9 +215,10 @@ def the_reader_delays_no_job_and_dies_with_the_worker(options):
 
 
 def the_reader_makes_way_for_a_command(options):
-    as_user = ["setpriv", f"--reuid={USER}", "--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"]
-
     def play(rig, is_low_at_start):
+        # RLIMIT_NPROC spares root, and counts all processes of a user, also those of other rounds and runs.
+        as_user = ["setpriv", f"--reuid={40000 + secrets.randbelow(20000)}", "--inh-caps=+dac_read_search",
+                   "--ambient-caps=+dac_read_search"]
         process = rig.work("true", prefix=[*as_user, "prlimit", f"--nproc={64 if is_low_at_start else 1000}"])
         if not (held := rig.hold_reader(process)):
             return False
