@@ -60,12 +60,16 @@ struct store_mem_disk *store_mem_disk_create(const char *cluster)
     return d;
 }
 
+static bool copy_record(void *to, struct cb_span key, struct cb_span value)
+{
+    mem_table_put(to, key, value);
+    return true;
+}
+
 static struct mem_table copy_table(const struct mem_table *from)
 {
     struct mem_table to = {0};
-    for (size_t i = 0; i < from->n; i++) {
-        mem_table_put(&to, mem_span(from->records[i].key), mem_span(from->records[i].value));
-    }
+    (void)mem_table_each(from, copy_record, &to);
     return to;
 }
 
@@ -222,11 +226,8 @@ static enum store_result load_state(const struct state *st,
                                     struct store_meta *meta,
                                     struct store_error *err)
 {
-    for (size_t i = 0; i < st->records.n; i++) {
-        const struct mem_record *r = &st->records.records[i];
-        if (!fn(data, mem_span(r->key), mem_span(r->value))) {
-            return store_fail(err, STORE_STOPPED, "reading was stopped");
-        }
+    if (!mem_table_each(&st->records, fn, data)) {
+        return store_fail(err, STORE_STOPPED, "reading was stopped");
     }
     if (meta != NULL) {
         *meta = st->meta;
@@ -323,6 +324,18 @@ static void mem_copy_close(struct store_copy *base)
     cb_free(c);
 }
 
+struct dump {
+    struct store_dump_writer writer;
+    struct cb_buf *out;
+};
+
+static bool dump_record(void *data, struct cb_span key, struct cb_span value)
+{
+    struct dump *d = data;
+    store_dump_write_record(&d->writer, key, value, d->out);
+    return true;
+}
+
 static enum store_result
 mem_copy_open(struct store *base, struct store_copy **out, struct store_error *err)
 {
@@ -334,16 +347,13 @@ mem_copy_open(struct store *base, struct store_copy **out, struct store_error *e
     }
     atomic_fetch_add(&s->copies, 1);
     struct mem_copy *c = cb_calloc(1, sizeof(*c));
-    struct store_dump_writer w;
+    struct dump d = {.out = &c->bytes};
     c->base = (struct store_copy){.ops = &ops, .meta = st->meta};
     c->store = s;
-    store_dump_write_header(&w, s->disk->cluster, &st->meta, &c->bytes);
+    store_dump_write_header(&d.writer, s->disk->cluster, &st->meta, &c->bytes);
     c->header_len = cb_buf_len(&c->bytes);
-    for (size_t i = 0; i < st->records.n; i++) {
-        const struct mem_record *r = &st->records.records[i];
-        store_dump_write_record(&w, mem_span(r->key), mem_span(r->value), &c->bytes);
-    }
-    store_dump_write_trailer(&w, &c->bytes);
+    (void)mem_table_each(&st->records, dump_record, &d);
+    store_dump_write_trailer(&d.writer, &c->bytes);
     *out = &c->base;
     return STORE_OK;
 }

@@ -1,5 +1,8 @@
 #include "support/store_mem_table.h"
 
+#include <search.h>
+
+#include "common/base/cb_assert.h"
 #include "common/base/cb_mem.h"
 #include "node/store/store_meta.h"
 
@@ -8,56 +11,37 @@ static struct mem_blob copy_of(struct cb_span s)
     return (struct mem_blob){.ptr = cb_memdup(s.ptr, s.len), .len = s.len};
 }
 
-static int compare(struct cb_span a, struct cb_span b)
+/* Only for a search, which changes nothing. */
+static struct mem_blob blob_of(struct cb_span s)
 {
-    int order = memcmp(a.ptr, b.ptr, a.len < b.len ? a.len : b.len);
-    return order != 0 || a.len == b.len ? order : (a.len < b.len ? -1 : 1);
+    return (struct mem_blob){.ptr = (uint8_t *)(uintptr_t)s.ptr, .len = s.len};
 }
 
-/* The first place whose key is not below `key`. */
-static size_t lower_bound(const struct mem_table *t, struct cb_span key)
+/* The arguments begin with a key. */
+static int compare(const void *left, const void *right)
 {
-    size_t lo = 0;
-    size_t hi = t->n;
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-        if (compare(mem_span(t->records[mid].key), key) < 0) {
-            lo = mid + 1;
-        } else {
-            hi = mid;
-        }
-    }
-    return lo;
+    const struct mem_blob *a = left;
+    const struct mem_blob *b = right;
+    int order = memcmp(a->ptr, b->ptr, a->len < b->len ? a->len : b->len);
+    return order != 0 ? order : (a->len > b->len) - (a->len < b->len);
 }
 
 struct mem_record *mem_table_find(const struct mem_table *t, struct cb_span key)
 {
-    size_t at = lower_bound(t, key);
-    bool is_here = at < t->n && cb_span_eq(mem_span(t->records[at].key), key);
-    return is_here ? &t->records[at] : NULL;
-}
-
-static void insert(struct mem_table *t, struct cb_span key, struct cb_span value)
-{
-    if (t->n == t->cap) {
-        t->cap = t->cap == 0 ? 16 : 2 * t->cap;
-        t->records = cb_realloc(t->records, t->cap * sizeof(*t->records));
-    }
-    size_t at = lower_bound(t, key);
-    memmove(&t->records[at + 1], &t->records[at], (t->n - at) * sizeof(*t->records));
-    t->records[at] = (struct mem_record){.key = copy_of(key), .value = copy_of(value)};
-    t->records[at].checksum = store_record_checksum(key, value);
-    t->sum += t->records[at].checksum;
-    t->bytes += key.len + value.len;
-    t->n++;
+    const struct mem_blob blob = blob_of(key);
+    struct mem_record *const *found = tfind(&blob, &t->root, compare);
+    return found != NULL ? *found : NULL;
 }
 
 void mem_table_put(struct mem_table *t, struct cb_span key, struct cb_span value)
 {
     struct mem_record *r = mem_table_find(t, key);
     if (r == NULL) {
-        insert(t, key, value);
-        return;
+        r = cb_calloc(1, sizeof *r);
+        r->key = copy_of(key);
+        CB_ASSERT(tsearch(r, &t->root, compare) != NULL);
+        t->bytes += key.len;
+        t->n++;
     }
     cb_free(r->value.ptr);
     t->bytes = t->bytes - r->value.len + value.len;
@@ -67,36 +51,62 @@ void mem_table_put(struct mem_table *t, struct cb_span key, struct cb_span value
     t->sum += r->checksum;
 }
 
+static void destroy(void *record)
+{
+    struct mem_record *r = record;
+    cb_free(r->key.ptr);
+    cb_free(r->value.ptr);
+    cb_free(r);
+}
+
 void mem_table_del(struct mem_table *t, struct cb_span key)
 {
     struct mem_record *r = mem_table_find(t, key);
     if (r == NULL) {
         return;
     }
-    cb_free(r->key.ptr);
-    cb_free(r->value.ptr);
+    (void)tdelete(r, &t->root, compare);
     t->sum -= r->checksum;
     t->bytes -= r->key.len + r->value.len;
-    size_t at = (size_t)(r - t->records);
-    memmove(r, r + 1, (t->n - at - 1) * sizeof(*r));
     t->n--;
+    destroy(r);
 }
 
 void mem_table_fini(struct mem_table *t)
 {
-    for (size_t i = 0; i < t->n; i++) {
-        cb_free(t->records[i].key.ptr);
-        cb_free(t->records[i].value.ptr);
-    }
-    cb_free(t->records);
+    tdestroy(t->root, destroy);
     *t = (struct mem_table){0};
 }
 
 bool mem_table_add_last(struct mem_table *t, struct cb_span key, struct cb_span value)
 {
-    bool is_next = lower_bound(t, key) == t->n;
+    const struct mem_blob blob = blob_of(key);
+    bool is_next = t->n == 0 || compare(t->last, &blob) < 0;
     if (is_next) {
-        insert(t, key, value);
+        mem_table_put(t, key, value);
+        t->last = mem_table_find(t, key);
     }
     return is_next;
+}
+
+struct walk {
+    mem_record_fn fn;
+    void *data;
+    bool is_stopped;
+};
+
+static void visit(const void *node, VISIT which, void *data)
+{
+    struct walk *w = data;
+    const struct mem_record *r = *(struct mem_record *const *)node;
+    if ((which == postorder || which == leaf) && !w->is_stopped) { /* between its subtrees */
+        w->is_stopped = !w->fn(w->data, mem_span(r->key), mem_span(r->value));
+    }
+}
+
+bool mem_table_each(const struct mem_table *t, mem_record_fn fn, void *data)
+{
+    struct walk w = {fn, data, false};
+    twalk_r(t->root, visit, &w);
+    return !w.is_stopped;
 }

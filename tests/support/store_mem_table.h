@@ -25,9 +25,9 @@ struct mem_record {
 
 /* Records in the order of their keys. */
 struct mem_table {
-    struct mem_record *records;
+    void *root;                    /* of tsearch(3) */
+    const struct mem_record *last; /* the latest of mem_table_add_last */
     size_t n;
-    size_t cap;
     uint64_t sum;   /* of the checksums */
     uint64_t bytes; /* of keys and values */
 };
@@ -43,7 +43,12 @@ void mem_table_fini(struct mem_table *t);
 struct mem_record *mem_table_find(const struct mem_table *t, struct cb_span key);
 void mem_table_put(struct mem_table *t, struct cb_span key, struct cb_span value);
 void mem_table_del(struct mem_table *t, struct cb_span key);
-/* False, and nothing is done, when `key` is not above all others. */
+/* False, and nothing is done, when `key` is not above all others. Only this function may have
+ * changed the table. */
 bool mem_table_add_last(struct mem_table *t, struct cb_span key, struct cb_span value);
+
+typedef bool (*mem_record_fn)(void *data, struct cb_span key, struct cb_span value);
+/* Calls `fn` for the records in order. Returns false as soon as `fn` does. */
+bool mem_table_each(const struct mem_table *t, mem_record_fn fn, void *data);
 
 #endif
