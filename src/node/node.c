@@ -298,7 +298,7 @@ static void hand_over(uv_timer_t *timer)
     struct node *n = timer->loop->data;
     struct replica *replica = replica_uv_replica(n->raft);
     if (core_view(n->core)->role != REPLICA_LEADER || members_identity(n->members)->roster.n == 1 ||
-        uv_now(&n->loop) >= n->stop_by_ms) {
+        uv_now(&n->loop) >= n->stop_by_ms + core_ack_delay_max_ms(n->core)) {
         CB_ASSERT(uv_timer_stop(timer) == 0);
         service_dial_destroy(n->dial);
         service_close(n->service, on_service_closed, n);

@@ -138,6 +138,8 @@ void ctl_status_describe_lease(const struct ctl_status *s,
 /* By how much the clock of `m` is ahead of the leader's, or the first that is known; 0 when that is
  * less than a second, or in doubt. */
 int64_t ctl_status_clock_off_ms(const struct ctl_status *s, const struct ctl_member *m);
+/* Returns the member for whose database commands have lately waited, or NULL. */
+const struct ctl_member *ctl_status_slow_database(const struct ctl_status *s);
 /* Returns why the leader refuses or holds back puts, or "" if it accepts them or there is none. */
 const char *ctl_status_problem(const struct ctl_status *s);
 /* Appends that `what` needs `level`, and names the running members that do not support it. */

@@ -101,6 +101,18 @@ void ctl_status_advise_upgrade(const struct ctl_status *s,
     cb_buf_append_str(out, " (see 'coolbeans upgrade-plan')");
 }
 
+const struct ctl_member *ctl_status_slow_database(const struct ctl_status *s)
+{
+    const struct ctl_member *leader = ctl_status_leader(s);
+    uint64_t id = leader != NULL ? ctl_status_value(leader, "slow_database_member") : 0;
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (id != 0 && m->is_member && m->id == id) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
 const char *ctl_status_problem(const struct ctl_status *s)
 {
     const struct ctl_member *leader = ctl_status_leader(s);

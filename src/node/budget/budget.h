@@ -38,6 +38,7 @@ struct budget_memory {
     uint64_t dirty;         /* changes that the database has not committed */
     uint64_t log;           /* Raft entries */
     uint64_t deferred;      /* committed entries that wait for the database */
+    uint64_t overdraft;     /* further such entries, which a follower accepts only slowly */
     uint64_t pinned_log;    /* further entries, kept for a member that fetches the state */
     uint64_t sessions;      /* messages from and to all proxies, wherever they are buffered */
     uint64_t session_queue; /* requests of one proxy that are not in the log yet */

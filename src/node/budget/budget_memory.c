@@ -34,8 +34,10 @@ struct budget_memory budget_plan_memory(uint64_t total, uint64_t body_cache)
     uint64_t state = cb_excess(total, fixed);
     m.jobs = cb_max(cb_min(state / 8 * 7, (state + PUT_BUFFER_BYTES) / 10 * 7), total / 16);
     m.pinned_log = m.jobs / 4;
-    /* A node with deferred entries serves no proxy, so they use a part of the sessions' memory. */
+    /* A node with deferred entries serves no proxy, so they use the sessions' memory. Those of the
+     * overdraft count twice, because the log's limit does not include them. */
     m.deferred = m.log / 3;
+    m.overdraft = (m.sessions - m.deferred) / 2;
     return m;
 }
 

@@ -166,16 +166,6 @@ void core_turn(struct core *c)
     core_log_catch_up(c);
 }
 
-void core_before_sleep(struct core *c)
-{
-    if (c->replica != NULL) {
-        replica_set_busy(c->replica, c->flushes.background >= 2 * core_flush_background_max(c));
-        /* An acknowledgement needs only the Raft log, so this limits nothing but memory. */
-        uint64_t limit = c->config.deferred_max != 0 ? c->config.deferred_max : c->memory.deferred;
-        replica_hold_appends(c->replica, replica_deferred_bytes(c->replica) > limit);
-    }
-}
-
 void core_timer_fired(struct core *c, enum core_timer which)
 {
     switch (which) {
@@ -195,6 +185,8 @@ void core_timer_fired(struct core *c, enum core_timer which)
     case CORE_TIMER_SPACE:
         core_monitor_timer_fired(c);
         return;
+    case CORE_TIMER_PACE:
+        return; /* core_before_sleep follows */
     case CORE_TIMER_COUNT:
         break;
     }

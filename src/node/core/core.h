@@ -53,6 +53,7 @@ enum core_timer {
     CORE_TIMER_COPY,      /* CLOCK_MONOTONIC */
     CORE_TIMER_SPACE,     /* CLOCK_MONOTONIC */
     CORE_TIMER_SCHEDULES, /* CLOCK_MONOTONIC */
+    CORE_TIMER_PACE,      /* CLOCK_MONOTONIC */
     CORE_TIMER_COUNT
 };
 
@@ -174,7 +175,7 @@ struct core_config {
     uint64_t session_bytes;     /* in place of budget_memory.sessions, unless it is 0 */
     uint32_t steps;             /* as jsm_set_steps; 0: as in a daemon */
     uint64_t changes_max;       /* in place of budget_changes, unless it is 0 */
-    uint64_t deferred_max;      /* in place of budget_memory.deferred, unless it is 0 */
+    uint64_t deferred_max;      /* in place of budget_memory.deferred and .overdraft, or 0 */
     const struct jsm_limits *bounds; /* NULL: as in a daemon; lives as long as the core */
     const char *data_dir;            /* for sentences alone; lives as long as the core */
 };
@@ -240,6 +241,10 @@ bool core_refuses_clients(const struct core *c);
 /* Returns an estimate of the memory that jobs, caches and the log use now. */
 uint64_t core_memory_in_use(const struct core *c);
 
+/* On a leader: returns the id of the member for whose database commands have lately waited, or 0. */
+uint64_t core_slow_database(const struct core *c);
+/* On a leader: returns for how long a follower may now delay the commit of an entry on purpose. */
+uint64_t core_ack_delay_max_ms(const struct core *c);
 /* On a leader: appends why puts are refused or held back, or nothing if they are accepted. */
 void core_describe_problem(const struct core *c, struct cb_buf *out);
 

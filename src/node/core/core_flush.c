@@ -137,6 +137,7 @@ static void commit(struct core *c)
         s->committing.appended_term = appended.term;
     }
     s->is_committing = true;
+    s->stored_below = jsm_read_next_id(c->machine);
     s->last_ns = cb_clock_monotonic_ns(c->env.clock);
     s->since_ns = s->background = 0;
     store_commit(c->store, batch, &s->committing);
@@ -197,7 +198,8 @@ void core_store_notified(struct core *c)
     }
     s->is_committing = false;
     s->durable = durable;
-    cb_trace("lmdb-commit", cb_clock_monotonic_ns(c->env.clock) - s->last_ns);
+    s->took_ns = core_now(c) - s->last_ns;
+    cb_trace("lmdb-commit", s->took_ns);
     jsm_shed_bodies(c->machine); /* nothing is drained that is not durable now */
     if (c->replica != NULL) {
         replica_durable(c->replica, durable.index);

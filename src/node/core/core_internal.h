@@ -13,6 +13,7 @@
 #include "common/base/cb_math.h"
 #include "common/sys/cb_recovery.h"
 #include "node/core/core.h"
+#include "node/core/core_pace.h"
 #include "node/entry/entry_decoder.h"
 
 /* The longest sentence for the operator. */
@@ -25,12 +26,23 @@ struct core_flushes {
     bool is_committing;
     bool is_suspended; /* the machine is only a summary, until another member's state is loaded */
     bool is_redated;   /* applied.wall_ns was corrected since the last commit began */
-    uint64_t changes_max; /* budget_changes */
-    uint64_t background;  /* as jsm_work, since the last commit began */
-    uint64_t timer_ns;    /* of CORE_TIMER_FLUSH; 0: it is not set */
-    uint64_t wanted;      /* index that must become durable soon */
-    uint64_t last_ns;     /* CLOCK_MONOTONIC of the last commit */
-    uint64_t since_ns;    /* the same, of the first entry that no commit has; 0: there is none */
+    uint64_t changes_max;  /* budget_changes */
+    uint64_t background;   /* as jsm_work, since the last commit began */
+    uint64_t timer_ns;     /* of CORE_TIMER_FLUSH; 0: it is not set */
+    uint64_t wanted;       /* index that must become durable soon */
+    uint64_t last_ns;      /* CLOCK_MONOTONIC of the last commit */
+    uint64_t since_ns;     /* the same, of the first entry that no commit has; 0: there is none */
+    uint64_t took_ns;      /* the duration of the last finished commit */
+    uint64_t stored_below; /* the next job's id when the last commit began */
+};
+
+/* Times are CLOCK_MONOTONIC. */
+struct core_pace {
+    uint64_t acked_ns; /* as in pace_follower */
+    uint64_t timer_ns; /* of CORE_TIMER_PACE */
+    uint64_t busy_until_ns;
+    struct pace_ttr ttr;
+    uint64_t slow_member, slow_until_ns; /* for core_slow_database */
 };
 
 struct core_install;
@@ -110,6 +122,7 @@ struct core {
     bool role_is_pending;
     struct entry_decoder decoder;
     struct core_flushes flushes;
+    struct core_pace pace;
     struct core_bodies bodies;
     uint64_t others[CB_CLUSTER_NODES_MAX]; /* the other members */
     uint32_t n_others;
@@ -186,6 +199,18 @@ void core_flush_want(struct core *c, uint64_t index);
 void core_flush_swapped(struct core *c);
 /* Corrects the wall-clock time of the last applied entry from another member's cluster clock. */
 void core_flush_redate(struct core *c, const struct prop_clock_word *clock);
+
+/* ---- core_pace.c ---- */
+
+/* Notes whose database slows the cluster. The health table must be current. */
+void core_pace_check(struct core *c);
+/* As in replica_events; `data` is the core. */
+bool core_pace_may_apply(void *data);
+uint64_t core_pace_weigh(void *data, struct cb_span bytes);
+bool core_pace_may_ack(void *data, const struct replica_ack *ack);
+/* As in proposer_env. */
+bool core_pace_must_wait(void *data);
+uint64_t core_pace_background_capacity(void *data);
 
 /* ---- core_bodies.c ---- */
 

@@ -38,16 +38,9 @@ static void on_apply(void *data, const struct replica_entry *e)
     proposer_applied(c->proposer, &header, e->live);
 }
 
-/* A leader that serves has limited its entries in must_wait, and clients wait for them. */
-static bool may_apply(void *data)
-{
-    const struct core *c = data;
-    return proposer_is_serving(c->proposer) || !core_flush_is_behind(c, 0);
-}
-
 static bool can_catch_up(struct core *c)
 {
-    return c->replica != NULL && replica_has_deferred(c->replica) && may_apply(c);
+    return c->replica != NULL && replica_has_deferred(c->replica) && core_pace_may_apply(c);
 }
 
 void core_log_catch_up(struct core *c)
@@ -175,7 +168,9 @@ void core_replica_events(struct core *c, struct replica_events *out)
     *out = (struct replica_events){
         .data = c,
         .apply = on_apply,
-        .may_apply = may_apply,
+        .may_apply = core_pace_may_apply,
+        .weigh = core_pace_weigh,
+        .may_ack = core_pace_may_ack,
         .role = on_role,
         .members = on_members,
         .stranger = on_stranger,
@@ -212,23 +207,6 @@ static uint64_t confirm(void *data)
 {
     const struct core *c = data;
     return replica_confirm(c->replica);
-}
-
-/* Entries in flight count as changes, because nothing can keep them from being applied. */
-static bool must_wait(void *data)
-{
-    const struct core *c = data;
-    return c->is_stopped || core_flush_is_behind(c, proposer_bytes_in_flight(c->proposer)) ||
-           replica_has_deferred(c->replica) || replica_awaits_successor(c->replica) ||
-           c->handover.reason != HANDOVER_NONE;
-}
-
-/* An entry gets a part of a commit's share, because a follower reports late that it is busy. */
-static uint64_t background_capacity(void *data)
-{
-    const struct core *c = data;
-    uint64_t max = core_flush_background_max(c);
-    return c->flushes.background >= max || replica_is_quorum_busy(c->replica) ? 0 : (max + 3) / 4;
 }
 
 static uint64_t unstored(void *data)
@@ -331,8 +309,8 @@ void core_log_env(struct core *c, struct proposer_env *out)
         .clock = c->env.clock,
         .append = append,
         .confirm = confirm,
-        .must_wait = must_wait,
-        .background_capacity = background_capacity,
+        .must_wait = core_pace_must_wait,
+        .background_capacity = core_pace_background_capacity,
         .unstored = unstored,
         .send = c->env.stream_send,
         .can_send = c->env.stream_can_send,

@@ -70,6 +70,7 @@ void core_monitor_turn(struct core *c)
         c->health.hears_proxy = proposer_hears_proxy(c->proposer);
         core_budget_check(c);
         core_stall_check(c);
+        core_pace_check(c);
         send_signals(c);
         note_refusals(c);
     }
@@ -104,7 +105,14 @@ void core_describe_problem(const struct core *c, struct cb_buf *out)
     /* Replies to a proxy are sent in order, so they all wait for a body that is being read. */
     uint64_t delay_ms =
         cb_max(proposer_delay_ns(c->proposer) / CB_NS_PER_MS, core_bodies_delay_ms(c));
-    if (delay_ms >= HELD_MS) {
+    const char *slow = health_row_of(&c->health, core_slow_database(c))->progress.name;
+    if (delay_ms >= HELD_MS && slow[0] != '\0') {
+        cb_buf_printf(out,
+                      "commands have waited %" PRIu64
+                      " s for the database of %s: its disk is slow, "
+                      "stalled or full",
+                      delay_ms / 1000, slow);
+    } else if (delay_ms >= HELD_MS) {
         cb_buf_printf(out,
                       "commands have waited %" PRIu64 " s: too many members have a stalled or full "
                       "disk, or a slow network",

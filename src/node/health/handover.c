@@ -185,6 +185,7 @@ void handover_continue(struct handover *h, const struct health_table *t, struct 
     const struct health_row *to = t->led_term != 0 ? choose(h, t) : NULL;
     /* The dissertation allows an election timeout. Only an operator's transfer takes that long. */
     uint64_t limit_ms = cb_max(CATCH_UP_MS, h->reason == HANDOVER_OPERATOR ? t->election_ms : 0);
+    limit_ms += to != NULL && to->progress.is_busy ? REPLICA_ACK_DELAY_MAX_MS : 0;
     uint64_t until_ns =
         h->voted_ns != 0 ? h->voted_ns : h->begun_ns + (limit_ms + disk_wait_ms(to)) * CB_NS_PER_MS;
     if (t->led_term == 0 || t->now_ns >= until_ns) {

@@ -93,12 +93,32 @@ struct replica_entry {
     struct cb_span bytes;
 };
 
+/* Limits how long a busy follower delays an acknowledgement, unless its memory is nearly full. */
+#define REPLICA_ACK_DELAY_MAX_MS 2000
+
+/* A follower's acknowledgement of entries that are on its disk. */
+struct replica_ack {
+    uint64_t bytes;
+    uint64_t weight; /* the sum of `weigh` */
+    uint64_t age_ms; /* since they were written */
+    bool is_awaited; /* there is a leader, and it has not committed them without this member */
+    uint64_t
+        log_excess; /* bytes beyond replica_log_is_over_limit; UINT64_MAX if that is the disk */
+};
+
 struct replica_events {
     void *data;
     /* Every committed entry above the owner's state, in order. */
     void (*apply)(void *data, const struct replica_entry *e);
     /* Returns false to defer the next entry, and with it all later ones. May be NULL. */
     bool (*may_apply)(void *data);
+    /* Returns the weight of an entry that a follower has written, and that is not committed yet.
+     * Its checksum is not verified. May be NULL. */
+    uint64_t (*weigh)(void *data, struct cb_span entry);
+    /* Returns false to hold back this acknowledgement and all later ones, until the owner calls
+     * replica_acknowledge. Meanwhile the member does not stand for election. If this is NULL, any
+     * `log_excess` holds them back. */
+    bool (*may_ack)(void *data, const struct replica_ack *ack);
     /* Role, term or the known leader has changed. Earlier entries are applied or deferred. */
     void (*role)(void *data, const struct replica_view *view);
     /* replica_members may give something else than when this was called last. May be NULL. */
@@ -255,18 +275,16 @@ uint64_t replica_log_file_bytes(const struct replica *r);
 bool replica_has_deleted_files(const struct replica *r);
 /* Returns true if the log has grown by a third of replica_config.log_bytes while a snapshot waits
  * for the disk, or if its files have grown by `pinned_disk_bytes` more than that. A leader then
- * proposes nothing and a follower acknowledges nothing. */
+ * proposes nothing. */
 bool replica_log_is_over_limit(const struct replica *r);
 /* Returns how long the oldest unfinished write of the log has waited, or 0. */
 uint64_t replica_write_delay_ms(const struct replica *r);
 
-/* While held, a follower does not confirm what it has on disk: so a store that is behind slows the
- * leader down (design D6). It does not stand for election either; a leader is not held. Callbacks
- * may begin to hold, but not end that. */
-void replica_hold_appends(struct replica *r, bool hold);
+/* Sends the acknowledgements that `may_ack` allows by now. Not from within a callback. */
+void replica_acknowledge(struct replica *r);
 
 /* Returns true if committed entries wait for replica_apply_deferred. The owner limits them with
- * replica_hold_appends, and by proposing nothing. */
+ * `may_ack`, and by proposing nothing. */
 bool replica_has_deferred(const struct replica *r);
 /* Returns the memory that they use. */
 uint64_t replica_deferred_bytes(const struct replica *r);
@@ -392,6 +410,7 @@ struct replica_peer_status {
     uint64_t late_ms;   /* since it had what was committed a moment before; UINT64_MAX: not yet */
     uint64_t backlog_ms;    /* for how long it has had deferred entries; UINT64_MAX: not known */
     unsigned signals;       /* as replica_set_signals; 0 if it has not replied lately */
+    bool is_busy;           /* as replica_set_busy, in a recent reply */
     bool is_fetching;       /* the state: it was too far behind for the log */
     bool is_log_full;       /* it has said that its log can take no more; of this member too */
     bool has_other_history; /* on any member; of this member itself: replica_is_disputed */

@@ -7,6 +7,7 @@
 #include "common/sys/cb_log.h"
 #include "node/log/log_disk.h"
 #include "node/log/log_vote.h"
+#include "node/replica/replica_frame.h"
 #include "node/replica/replica_internal.h"
 #include "node/replica/replica_wire.h"
 
@@ -15,7 +16,8 @@ struct append {
     struct replica *r;
     struct raft_io_append *req;
     raft_io_append_cb cb;
-    uint64_t first;
+    uint64_t first, last;
+    uint64_t bytes, weight, written_ms; /* for replica_ack */
     raft_term last_term;
     struct log_entry entries[]; /* their bytes are libraft's until `cb` */
 };
@@ -68,9 +70,21 @@ uint64_t replica_recent_write_us(const struct replica *r)
  * that is being written are released. */
 static bool is_held(struct replica *r, const struct append *a)
 {
-    return (r->hold_appends || replica_log_is_over_limit(r)) &&
-           !(r->put.submitted && a->first <= r->put.mark.index) &&
-           raft_state(&r->raft) != RAFT_LEADER && !replica_peek(r).is_installing;
+    if ((r->put.submitted && a->first <= r->put.mark.index) ||
+        raft_state(&r->raft) == RAFT_LEADER || replica_peek(r).is_installing) {
+        return false;
+    }
+    const struct replica_ack ack = {
+        .bytes = a->bytes,
+        .weight = a->weight,
+        .age_ms = replica_now_ms(r) - a->written_ms,
+        .is_awaited = a->last > r->leader_commit && r->link_ended == 0,
+        .log_excess = replica_log_excess(r),
+    };
+    if (r->events.may_ack == NULL) {
+        return ack.log_excess > 0;
+    }
+    return !r->events.may_ack(r->events.data, &ack);
 }
 
 void replica_disk_report(struct replica *r)
@@ -90,10 +104,9 @@ void replica_disk_report(struct replica *r)
     }
 }
 
-void replica_hold_appends(struct replica *r, bool hold)
+void replica_acknowledge(struct replica *r)
 {
-    CB_ASSERT(hold || r->depth == 0);
-    r->hold_appends = hold;
+    CB_ASSERT(r->depth == 0);
     replica_disk_report(r);
 }
 
@@ -128,11 +141,25 @@ bool replica_has_room(struct replica *r)
     return voters - full > voters / 2;
 }
 
+static void measure(struct replica *r, struct append *a)
+{
+    bool may_weigh = r->events.weigh != NULL && raft_state(&r->raft) == RAFT_FOLLOWER;
+    for (uint64_t index = a->first; index <= a->last; index++) {
+        const struct log_entry *e = &a->entries[index - a->first];
+        a->bytes += e->bytes.len;
+        if (may_weigh && index > r->leader_commit && e->kind == RAFT_COMMAND) {
+            a->weight += r->events.weigh(r->events.data, replica_entry_frame_peek(e->bytes));
+        }
+    }
+    a->written_ms = replica_now_ms(r);
+}
+
 static void on_appended(struct log_op *op)
 {
     struct append *a = CB_CONTAINER(op, struct append, write.op);
     struct replica *r = a->r;
     r->last_term = a->last_term;
+    measure(r, a);
     replica_disk_end(&a->write);
     cb_list_push_back(&r->finished, &a->write.link);
     note_capacity(r);
@@ -183,6 +210,7 @@ int replica_io_append(struct raft_io *io,
         replica_history_append(r, e->term, e->type, a->entries[i].bytes);
     }
     a->first = r->next_index;
+    a->last = a->first + n - 1;
     r->next_index += n;
     replica_threshold_set(r);
     replica_disk_begin(r, &a->write);

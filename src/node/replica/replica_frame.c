@@ -42,6 +42,14 @@ bool replica_entry_frame_read(struct cb_span frame, uint64_t index, struct cb_sp
     return checksum(*bytes, (head & IS_INDEXED) != 0 ? index : 0) == cb_load_le(frame.ptr + 4, 4);
 }
 
+struct cb_span replica_entry_frame_peek(struct cb_span frame)
+{
+    if (frame.len < ENTRY_HEADER_SIZE) {
+        return CB_SPAN_NULL;
+    }
+    return cb_span(frame.ptr + ENTRY_HEADER_SIZE, frame.len - ENTRY_HEADER_SIZE);
+}
+
 uint32_t replica_entry_frame_checksum(struct cb_span frame)
 {
     return frame.len < ENTRY_HEADER_SIZE ? 0 : (uint32_t)cb_load_le(frame.ptr + 4, 4);

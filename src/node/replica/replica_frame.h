@@ -25,6 +25,8 @@ void replica_entry_frame_write(uint8_t *out, struct cb_span bytes, uint64_t inde
 CB_MUST_USE bool
 replica_entry_frame_read(struct cb_span frame, uint64_t index, struct cb_span *bytes);
 
+/* Returns the entry with its padding, without verifying it. */
+struct cb_span replica_entry_frame_peek(struct cb_span frame);
 /* Returns the checksum that the frame carries, without verifying it. */
 uint32_t replica_entry_frame_checksum(struct cb_span frame);
 

@@ -136,6 +136,7 @@ static bool guard_append(struct replica *r, struct raft_message *m)
     if (!fits_history(r, m)) {
         return drop_append(a, &r->counters.history_drops);
     }
+    r->leader_commit = cb_max(r->leader_commit, a->leader_commit);
     if (a->term > r->vote.term) {
         free_entries(a); /* the leader repeats them after the term is stored and acknowledged */
     }

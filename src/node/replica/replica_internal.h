@@ -183,10 +183,10 @@ struct replica {
     struct log *log;
     struct log_vote vote; /* as it is on disk */
     struct replica_vote voting;
-    struct replica_sizes sizes; /* replica_threshold.c */
-    struct cb_list writes;      /* struct replica_write, in the order of libraft's calls */
-    struct cb_list finished;    /* appends on disk, not yet told to libraft */
-    bool hold_appends;
+    struct replica_sizes sizes;      /* replica_threshold.c */
+    struct cb_list writes;           /* struct replica_write, in the order of libraft's calls */
+    struct cb_list finished;         /* appends on disk, not yet told to libraft */
+    uint64_t leader_commit;          /* the highest commit index that a leader has reported */
     uint64_t next_index;             /* of the next entry appended */
     uint64_t last_term;              /* of the last entry on disk */
     uint64_t awake_ms, last_tick_ms; /* time without the periods in which the process was frozen */
@@ -429,6 +429,8 @@ void replica_size_note(struct replica *r, uint64_t index, size_t len);
 unsigned replica_trailing_at(const struct replica *r, uint64_t index);
 /* Decides whether the snapshot that begins extends the log. Returns the entries that it keeps. */
 unsigned replica_choose_trailing(struct replica *r, uint64_t index);
+/* Returns `log_excess` of replica_ack. */
+uint64_t replica_log_excess(const struct replica *r);
 void replica_threshold_snapshot_begins(struct replica *r);
 /* Updates libraft's limits, after the log or its limit has changed. */
 void replica_threshold_set(struct replica *r);

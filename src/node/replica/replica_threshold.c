@@ -138,13 +138,20 @@ unsigned replica_choose_trailing(struct replica *r, uint64_t index)
 
 /* ---- limits ---- */
 
-bool replica_log_is_over_limit(const struct replica *r)
+uint64_t replica_log_excess(const struct replica *r)
 {
     uint64_t appended = cb_excess(bytes_to(&r->sizes, UINT64_MAX), r->put.bytes_before);
     uint64_t on_disk = appended + cb_excess(r->next_index, r->put.next_before) * LOG_BLOCK;
     uint64_t limit = r->config.log_bytes / 3;
-    return r->put.active && !r->put.install &&
-           (appended > limit || on_disk > limit + r->pin_disk_limit);
+    if (!r->put.active || r->put.install) {
+        return 0;
+    }
+    return on_disk > limit + r->pin_disk_limit ? UINT64_MAX : cb_excess(appended, limit);
+}
+
+bool replica_log_is_over_limit(const struct replica *r)
+{
+    return replica_log_excess(r) > 0;
 }
 
 void replica_threshold_snapshot_begins(struct replica *r)

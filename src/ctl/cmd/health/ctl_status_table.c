@@ -41,6 +41,15 @@ static void print_waits(const struct ctl_status *s, FILE *out)
     }
 }
 
+static void print_slow_database(const struct ctl_status *s, FILE *out)
+{
+    const struct ctl_member *m = ctl_status_slow_database(s);
+    if (m != NULL) {
+        fprintf(out, "\nThe database of %s slows the cluster: its disk is too slow for the load.\n",
+                m->name);
+    }
+}
+
 /* Prints and empties `fix`. */
 static void print_fix(struct cb_buf *fix, FILE *out)
 {
@@ -195,6 +204,7 @@ void ctl_status_print_table(const struct ctl_status *s, FILE *out)
         print_space(s, ctl_status_leader(s), out);
     }
     print_waits(s, out);
+    print_slow_database(s, out);
     if (s->expiry.warning[0] != '\0') {
         fprintf(out, "\n%s\n", s->expiry.warning);
     }

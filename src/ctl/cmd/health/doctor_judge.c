@@ -454,6 +454,9 @@ judge_disk(const struct visit *v, const struct ctl_member *m, const struct docto
         found(v, &check_disk_slow, "its recent fsyncs took %" PRIu64 " ms on average",
               d->log_write_recent_us / 1000);
     }
+    if (m == ctl_status_slow_database(&v->facts->status)) {
+        found(v, &check_database_slow, "its database slows the cluster");
+    }
     if (d->replaced_bytes > 0) {
         found(v, &check_database_kept,
               "it keeps %" PRIu64 " MiB of data from before a state transfer",

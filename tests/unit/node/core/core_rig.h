@@ -30,11 +30,12 @@ struct replica {
     uint64_t leader;        /* what replica_leader says */
     bool is_without_leader; /* what replica_hears_leader denies */
     uint64_t leader_silent_ms;
-    bool waits_for_room, is_over_limit, awaits_successor;
+    bool waits_for_room, is_over_limit, awaits_successor, is_quorum_busy;
     uint64_t write_delay_ms, last_index, deferred_bytes;
     uint64_t match[CB_CLUSTER_NODES_MAX];      /* of `members`; 0: not known */
     uint64_t late_ms[CB_CLUSTER_NODES_MAX];    /* of `members` */
     unsigned signals_of[CB_CLUSTER_NODES_MAX]; /* of `members` */
+    bool is_busy_of[CB_CLUSTER_NODES_MAX];     /* of `members` */
     enum replica_agreement agreement;          /* with every other member */
     bool is_disputed, may_have_forked;
     uint64_t fork; /* the first disputed index */
@@ -42,7 +43,7 @@ struct replica {
     bool requires_history;
     uint64_t log_limit, pinned_limit;
     uint64_t durable;
-    bool holds_appends;
+    bool is_busy;
     unsigned signals;
     uint64_t confirms;      /* what replica_confirm gives */
     struct cb_buf proposed; /* the last one */

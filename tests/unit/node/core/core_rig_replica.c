@@ -47,6 +47,7 @@ void replica_status(struct replica *r, struct replica_status *out)
                                                      .match_known = r->match[i] != 0,
                                                      .match_index = r->match[i],
                                                      .late_ms = r->late_ms[i],
+                                                     .is_busy = r->is_busy_of[i],
                                                      .signals = r->signals_of[i]};
     }
 }
@@ -123,9 +124,9 @@ void replica_durable(struct replica *r, uint64_t index)
     r->durable = index;
 }
 
-void replica_hold_appends(struct replica *r, bool hold)
+void replica_acknowledge(struct replica *r)
 {
-    r->holds_appends = hold;
+    (void)r;
 }
 
 bool replica_has_deferred(const struct replica *r)
@@ -155,14 +156,12 @@ bool replica_awaits_successor(struct replica *r)
 
 void replica_set_busy(struct replica *r, bool is_busy)
 {
-    (void)r;
-    (void)is_busy;
+    r->is_busy = is_busy;
 }
 
 bool replica_is_quorum_busy(struct replica *r)
 {
-    (void)r;
-    return false;
+    return r->is_quorum_busy;
 }
 
 uint64_t replica_leader(struct replica *r)

@@ -204,23 +204,26 @@ static uint64_t not_stored(const struct core_rig *r)
     return jsm_dirty_bytes(core_machine(r->core)) + store_pending_bytes(r->store);
 }
 
+static bool may_ack(struct core_rig *r)
+{
+    return r->events.may_ack(r->events.data, &(struct replica_ack){.is_awaited = true});
+}
+
 static void a_store_that_is_behind_holds_the_replica_and_the_proposer(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
     store_mem_disk_set_full(r->disk, true);
     while (not_stored(r) <= CB_STORE_DIRTY_BYTES_MAX) {
-        core_before_sleep(r->core);
-        assert_false(r->replica.holds_appends);
+        assert_true(may_ack(r));
         assert_true(r->events.may_apply(r->events.data));
         put_and_turn(r, CB_JOB_SIZE_MAX);
     }
-    r->replica.deferred_bytes = core_memory_budget(r->core)->deferred;
-    core_before_sleep(r->core);
-    assert_false(r->replica.holds_appends);
+    const struct budget_memory *memory = core_memory_budget(r->core);
+    r->replica.deferred_bytes = memory->deferred + memory->overdraft;
+    assert_true(may_ack(r));
     r->replica.deferred_bytes++;
-    core_before_sleep(r->core);
-    assert_true(r->replica.holds_appends);
+    assert_false(may_ack(r));
     core_rig_role(r, REPLICA_LEADER);
     assert_false(r->events.may_apply(r->events.data));
     core_turn(r->core);
@@ -231,8 +234,7 @@ static void a_store_that_is_behind_holds_the_replica_and_the_proposer(void **sta
     }
     r->replica.awaits_successor = true;
     core_turn(r->core);
-    core_before_sleep(r->core);
-    assert_false(r->replica.holds_appends);
+    assert_true(may_ack(r));
     core_turn(r->core);
     assert_int_equal(r->replica.n_proposed, 0);
     r->replica.awaits_successor = false;

@@ -75,6 +75,19 @@ static void on_confirmed(void *data, uint64_t round)
     m->confirmed = round;
 }
 
+static uint64_t weigh(void *data, struct cb_span entry)
+{
+    (void)data;
+    return entry.len > 0;
+}
+
+static bool may_ack(void *data, const struct replica_ack *ack)
+{
+    struct member *m = data;
+    m->ack = *ack;
+    return !m->holds_acks && ack->log_excess == 0;
+}
+
 static bool may_apply(void *data)
 {
     return !((const struct member *)data)->defers;
@@ -165,6 +178,8 @@ static void member_create(struct member *m)
         .data = m,
         .apply = on_apply,
         .may_apply = may_apply,
+        .weigh = weigh,
+        .may_ack = may_ack,
         .role = on_role,
         .members = on_members,
         .stranger = on_stranger,

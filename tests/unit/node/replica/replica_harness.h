@@ -42,7 +42,9 @@ struct member {
     /* what a test sets */
     bool hold_store; /* nothing becomes durable */
     bool hold_install;
-    bool defers;              /* all entries */
+    bool defers; /* all entries */
+    bool holds_acks;
+    struct replica_ack ack;   /* the last one that it was asked about */
     struct toy_state offered; /* beside those of the other members */
 };
 

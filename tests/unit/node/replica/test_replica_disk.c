@@ -228,9 +228,7 @@ static void a_cut_is_no_loss(void **state)
 static void a_held_follower_confirms_nothing(void **state)
 {
     (void)state;
-    fake_node_enter(follower->node);
-    replica_hold_appends(follower->r, true);
-    fake_node_leave(follower->node);
+    follower->holds_acks = true;
     uint64_t before = fake_disk_last(&follower->node->disk);
     cluster_write(&c, leader, 20);
     fake_world_run(c.world, 500);
@@ -238,12 +236,32 @@ static void a_held_follower_confirms_nothing(void **state)
     struct replica_status s;
     replica_status(leader->r, &s);
     assert_int_equal(s.peers[follower->at].match_index, before);
+    follower->holds_acks = false;
     fake_node_enter(follower->node);
-    replica_hold_appends(follower->r, false);
+    replica_acknowledge(follower->r);
     fake_node_leave(follower->node);
     fake_world_run(c.world, 500);
     replica_status(leader->r, &s);
     assert_int_equal(s.peers[follower->at].match_index, before + 20);
+    converge();
+}
+
+static void an_acknowledgement_is_awaited_until_the_others_commit(void **state)
+{
+    (void)state;
+    struct member *third = &c.m[0 + 1 + 2 - leader->at - follower->at];
+    follower->holds_acks = third->holds_acks = true;
+    assert_int_equal(member_propose(leader, "x"), REPLICA_PROPOSED);
+    c.proposed++;
+    fake_world_run(c.world, 500);
+    assert_true(follower->ack.is_awaited);
+    assert_int_equal(follower->ack.weight, 1);
+    assert_true(follower->ack.bytes > 0);
+    assert_in_range(follower->ack.age_ms, 300, 500);
+    third->holds_acks = false;
+    fake_world_run(c.world, 500);
+    assert_false(follower->ack.is_awaited);
+    follower->holds_acks = false;
     converge();
 }
 
@@ -264,6 +282,7 @@ int main(void)
         TEST(a_log_that_lost_entries_must_not_vote),
         TEST(a_cut_is_no_loss),
         TEST(a_held_follower_confirms_nothing),
+        TEST(an_acknowledgement_is_awaited_until_the_others_commit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -37,8 +37,9 @@ static struct replica_peer_status status_of(const struct member *m)
 
 static void hold(bool on)
 {
+    follower->holds_acks = on;
     fake_node_enter(follower->node);
-    replica_hold_appends(follower->r, on);
+    replica_acknowledge(follower->r);
     fake_node_leave(follower->node);
 }
 

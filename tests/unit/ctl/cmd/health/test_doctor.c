@@ -550,6 +550,16 @@ static void the_leaders_word_alone_is_not_enough(void **state)
     assert_int_equal(can_stop("n2"), DOCTOR_STOP_NOT_NOW);
 }
 
+static void the_member_whose_database_slows_the_cluster_is_named(void **state)
+{
+    (void)state;
+    healthy(3);
+    n1->counters[n1->n_counters++] = (struct ctl_counter){"slow_database_member", n3->id};
+    expect("n3 database_slow");
+    n3->counters[n3->n_counters++] = (struct ctl_counter){"slow_database_member", n3->id};
+    expect(""); /* only the leader knows */
+}
+
 static void a_lease_for_another_member_forbids_a_stop(void **state)
 {
     (void)state;
@@ -630,6 +640,7 @@ int main(void)
         cmocka_unit_test(node_env_is_read_as_systemd_reads_it),
         cmocka_unit_test(a_stop_leaves_a_majority_of_all_members),
         cmocka_unit_test(the_leaders_word_alone_is_not_enough),
+        cmocka_unit_test(the_member_whose_database_slows_the_cluster_is_named),
         cmocka_unit_test(a_lease_for_another_member_forbids_a_stop),
         cmocka_unit_test(an_upgrade_begins_with_the_weakest_and_ends_with_the_leader),
     };

@@ -1,0 +1,211 @@
+/* Keeps a member from taking more work than its database can store (ADR 40). */
+#include "node/core/core_pace.h"
+
+#include "common/base/cb_math.h"
+#include "node/core/core_internal.h"
+
+/* A job costs two changes, with its body. Each is delayed by four times its share of a commit,
+ * because a commit that is still running may take much longer than it has so far. */
+#define CHANGES_PER_JOB (2 * 4)
+/* The overdraft lasts for this many commits. */
+#define OVERDRAFT_COMMITS 7
+/* A job's reserve and its delete both wait, and its TTR runs meanwhile. Below these TTRs, delays for
+ * changed jobs and for the overdraft would make more jobs run twice than one long stop does. */
+#define CHANGES_TTR_MIN_S 10
+#define OVERDRAFT_TTR_MIN_S 30
+/* Shorter delays add up, because timers count in milliseconds. */
+#define TIMER_STEP_NS CB_NS_PER_MS
+/* A follower reports that it is busy for this long after it has delayed an acknowledgement. */
+#define BUSY_NS CB_NS_PER_S
+/* A slow database is reported if commands wait this long for it, and then for that long. */
+#define SLOW_NS (200 * CB_NS_PER_MS)
+#define REPORTED_NS (5 * CB_NS_PER_S)
+
+/* ---- a follower's acknowledgements ---- */
+
+/* A TTR counts for its own length, because other jobs like that one are probably reserved. */
+struct pace_ttr pace_note_ttr(struct pace_ttr shortest, uint32_t seconds, uint64_t now_ns)
+{
+    seconds = (uint32_t)cb_max(seconds, 1);
+    if (seconds <= shortest.seconds || now_ns >= shortest.until_ns) {
+        return (struct pace_ttr){seconds, now_ns + seconds * CB_NS_PER_S};
+    }
+    return shortest;
+}
+
+static bool ttr_allows(const struct pace_follower *f, uint32_t min_s)
+{
+    return f->ttr_s == 0 || f->ttr_s >= min_s;
+}
+
+/* Returns `ns * part / whole` without an overflow. */
+static uint64_t share_ns(uint64_t ns, uint64_t part, uint64_t whole)
+{
+    CB_ASSERT(whole > 0);
+    return ns / 1000 * part / whole * 1000;
+}
+
+uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ack, uint64_t now_ns)
+{
+    if (f->excess > (ttr_allows(f, OVERDRAFT_TTR_MIN_S) ? f->overdraft : 0)) {
+        return PACE_NEVER;
+    }
+    uint64_t due_ns = 0;
+    if (ack->is_awaited && ttr_allows(f, CHANGES_TTR_MIN_S)) {
+        uint64_t latest_ns =
+            now_ns + cb_excess(REPLICA_ACK_DELAY_MAX_MS, ack->age_ms) * CB_NS_PER_MS;
+        uint64_t delay_ns = share_ns(f->commit_ns, CHANGES_PER_JOB * ack->weight, f->changes_max);
+        due_ns = cb_min(f->acked_ns + delay_ns, latest_ns);
+    }
+    if (f->excess > 0) {
+        uint64_t delay_ns = share_ns(f->commit_ns, OVERDRAFT_COMMITS * ack->bytes, f->overdraft);
+        due_ns = cb_max(due_ns, f->acked_ns + delay_ns);
+    }
+    return due_ns;
+}
+
+static bool is_falling_behind(const struct core *c)
+{
+    const struct core_flushes *s = &c->flushes;
+    return replica_has_deferred(c->replica) || replica_log_is_over_limit(c->replica) ||
+           (s->is_committing && jsm_news_count(c->machine) > s->changes_max / 2);
+}
+
+/* Returns true if the command changes a job that the database has. That dirties a page, however few
+ * bytes the command has. A job that is put and deleted between two commits costs nothing. */
+static bool weigh_command(struct core *c, const struct cb_command *command, uint64_t now_ns)
+{
+    struct jsm_job_view job;
+    if (cb_op_is_put(command->op)) {
+        c->pace.ttr = pace_note_ttr(c->pace.ttr, command->ttr, now_ns);
+        return false;
+    }
+    if (command->id == 0 || !jsm_read_job(c->machine, command->id, &job)) {
+        return false;
+    }
+    c->pace.ttr = pace_note_ttr(c->pace.ttr, job.ttr, now_ns);
+    return job.id < c->flushes.stored_below;
+}
+
+uint64_t core_pace_weigh(void *data, struct cb_span bytes)
+{
+    struct core *c = data;
+    struct entry_header header;
+    struct jsm_entry entry;
+    if (!is_falling_behind(c) || entry_decode(&c->decoder, bytes, &header, &entry) != ENTRY_OK) {
+        return 0;
+    }
+    uint64_t now_ns = core_now(c);
+    uint64_t jobs = 0;
+    for (const struct jsm_item *item = entry.items; item < entry.items + entry.n_items; item++) {
+        jobs += item->kind == JSM_ITEM_REQUEST && weigh_command(c, &item->command, now_ns);
+    }
+    return jobs;
+}
+
+bool core_pace_may_ack(void *data, const struct replica_ack *ack)
+{
+    struct core *c = data;
+    const struct core_flushes *s = &c->flushes;
+    uint64_t now_ns = core_now(c);
+    uint64_t limit = c->config.deferred_max != 0 ? c->config.deferred_max : c->memory.deferred;
+    const struct pace_follower follower = {
+        .commit_ns = cb_max(s->took_ns, s->is_committing ? now_ns - s->last_ns : 0),
+        .changes_max = s->changes_max,
+        .excess = cb_max(cb_excess(replica_deferred_bytes(c->replica), limit), ack->log_excess),
+        .overdraft = c->config.deferred_max != 0 ? limit : c->memory.overdraft,
+        .acked_ns = c->pace.acked_ns,
+        .ttr_s = c->pace.ttr.seconds,
+    };
+    uint64_t due_ns = pace_ack_ns(&follower, ack, now_ns);
+    if (due_ns < now_ns + TIMER_STEP_NS) {
+        c->pace.acked_ns = cb_max(due_ns, now_ns);
+        return true;
+    }
+    c->pace.busy_until_ns = now_ns + BUSY_NS;
+    if (due_ns != PACE_NEVER && (due_ns < c->pace.timer_ns || c->pace.timer_ns <= now_ns)) {
+        c->pace.timer_ns = due_ns;
+        c->env.set_timer(c->env.data, CORE_TIMER_PACE, due_ns);
+    }
+    return false;
+}
+
+void core_before_sleep(struct core *c)
+{
+    if (c->replica != NULL) {
+        replica_set_busy(c->replica, c->flushes.background >= 2 * core_flush_background_max(c) ||
+                                         core_now(c) < c->pace.busy_until_ns);
+        replica_acknowledge(c->replica);
+    }
+}
+
+/* ---- applying ---- */
+
+/* A leader that serves has limited its entries before it proposed, and clients wait for them. */
+bool core_pace_may_apply(void *data)
+{
+    const struct core *c = data;
+    return proposer_is_serving(c->proposer) || !core_flush_is_behind(c, 0);
+}
+
+/* ---- a leader's proposals ---- */
+
+/* Entries in flight count as changes, because nothing can keep them from being applied. */
+bool core_pace_must_wait(void *data)
+{
+    const struct core *c = data;
+    return c->is_stopped || core_flush_is_behind(c, proposer_bytes_in_flight(c->proposer)) ||
+           replica_has_deferred(c->replica) || replica_awaits_successor(c->replica) ||
+           c->handover.reason != HANDOVER_NONE;
+}
+
+/* An entry gets a part of a commit's share, because a follower reports late that it is busy. */
+uint64_t core_pace_background_capacity(void *data)
+{
+    const struct core *c = data;
+    uint64_t max = core_flush_background_max(c);
+    return c->flushes.background >= max || replica_is_quorum_busy(c->replica) ? 0 : (max + 3) / 4;
+}
+
+/* ---- who slows the cluster ---- */
+
+/* Returns the busy voter with the longest log, which is the one that sets the pace, or NULL. */
+static const struct health_row *busy_voter(const struct core *c)
+{
+    const struct health_row *best = NULL;
+    for (const struct health_row *row = c->health.rows; row < c->health.rows + c->health.n; row++) {
+        if (row->progress.role == REPLICA_VOTER && row->progress.is_busy &&
+            (best == NULL || row->progress.match_index > best->progress.match_index)) {
+            best = row;
+        }
+    }
+    return best;
+}
+
+uint64_t core_ack_delay_max_ms(const struct core *c)
+{
+    return busy_voter(c) != NULL ? REPLICA_ACK_DELAY_MAX_MS : 0;
+}
+
+void core_pace_check(struct core *c)
+{
+    if (c->view.role != REPLICA_LEADER || proposer_delay_ns(c->proposer) < SLOW_NS) {
+        return;
+    }
+    const struct health_row *voter = busy_voter(c);
+    if (core_flush_is_behind(c, proposer_bytes_in_flight(c->proposer)) ||
+        replica_has_deferred(c->replica) || replica_log_is_over_limit(c->replica)) {
+        c->pace.slow_member = c->config.self;
+    } else if (voter != NULL && replica_is_quorum_busy(c->replica)) {
+        c->pace.slow_member = voter->progress.id;
+    } else {
+        return;
+    }
+    c->pace.slow_until_ns = core_now(c) + REPORTED_NS;
+}
+
+uint64_t core_slow_database(const struct core *c)
+{
+    bool is_recent = c->view.role == REPLICA_LEADER && core_now(c) < c->pace.slow_until_ns;
+    return is_recent ? c->pace.slow_member : 0;
+}

@@ -1,0 +1,210 @@
+/* Proves when a follower delays its acknowledgements, and that a leader names the member whose
+ * database slows the cluster. The simulator's grid scores the effect on clients. */
+#include "common/base/cb_math.h"
+#include "node/core/core_pace.h"
+#include "unit/node/core/core_rig.h"
+
+#define MS CB_NS_PER_MS
+#define NOW (100 * CB_NS_PER_S)
+
+/* A commit of 8,000 changes takes 8 s, so a job is delayed by 8 ms. */
+static const struct pace_follower slow = {
+    .commit_ns = 8000 * MS, .changes_max = 8000, .overdraft = 7000, .acked_ns = NOW};
+
+static uint64_t delay_ms(struct pace_follower f, struct replica_ack ack)
+{
+    uint64_t due_ns = pace_ack_ns(&f, &ack, NOW);
+    return due_ns == PACE_NEVER ? PACE_NEVER : cb_excess(due_ns, NOW) / MS;
+}
+
+static void changed_jobs_are_delayed_up_to_a_limit(void **state)
+{
+    (void)state;
+    struct replica_ack ack = {.is_awaited = true, .bytes = 4 * CB_MIB};
+    assert_int_equal(delay_ms(slow, ack), 0);
+    ack.weight = 100;
+    assert_int_equal(delay_ms(slow, ack), 800);
+    ack.weight = 4000;
+    assert_int_equal(delay_ms(slow, ack), REPLICA_ACK_DELAY_MAX_MS);
+    ack.age_ms = 500;
+    assert_int_equal(delay_ms(slow, ack), REPLICA_ACK_DELAY_MAX_MS - 500);
+    ack.is_awaited = false;
+    assert_int_equal(delay_ms(slow, ack), 0);
+}
+
+static void the_overdraft_is_spread_over_several_commits(void **state)
+{
+    (void)state;
+    struct pace_follower f = slow;
+    const struct replica_ack ack = {.bytes = 1000};
+    f.excess = 1;
+    assert_int_equal(delay_ms(f, ack), 8000);
+    f.excess = f.overdraft;
+    assert_int_equal(delay_ms(f, ack), 8000);
+    f.excess++;
+    assert_int_equal(delay_ms(f, ack), PACE_NEVER);
+}
+
+static void short_ttrs_rule_out_delays(void **state)
+{
+    (void)state;
+    struct pace_follower f = slow;
+    const struct replica_ack ack = {.is_awaited = true, .weight = 100};
+    f.ttr_s = 9;
+    assert_int_equal(delay_ms(f, ack), 0);
+    f.ttr_s = 10;
+    assert_int_equal(delay_ms(f, ack), 800);
+    f.excess = 1;
+    f.ttr_s = 29;
+    assert_int_equal(delay_ms(f, ack), PACE_NEVER);
+    f.ttr_s = 30;
+    assert_int_equal(delay_ms(f, ack), 800);
+}
+
+static void a_ttr_counts_for_its_own_length(void **state)
+{
+    (void)state;
+    struct pace_ttr t = pace_note_ttr((struct pace_ttr){0}, 60, NOW);
+    t = pace_note_ttr(t, 3, NOW);
+    t = pace_note_ttr(t, 60, NOW + 2999 * MS);
+    assert_int_equal(t.seconds, 3);
+    assert_int_equal(pace_note_ttr(t, 60, NOW + 3000 * MS).seconds, 60);
+    assert_int_equal(pace_note_ttr(t, 0, NOW).seconds, 1); /* as for a put */
+}
+
+static int init(void **state)
+{
+    static struct core_rig r;
+    core_rig_init_disk(&r);
+    r.n_others = 2;
+    r.free_space = 1000 * CB_MIB;
+    core_rig_boot(&r);
+    core_rig_open_session(&r);
+    *state = &r;
+    return 0;
+}
+
+static int fini(void **state)
+{
+    core_rig_fini(*state);
+    return 0;
+}
+
+static uint64_t weigh(struct core_rig *r, struct cb_command command)
+{
+    command.conn = 1;
+    const struct jsm_item item = {
+        .kind = JSM_ITEM_REQUEST, .session = 1, .number = 99, .command = command};
+    return r->events.weigh(r->events.data, core_rig_entry(r, &item, 1));
+}
+
+static uint64_t weigh_delete(struct core_rig *r, uint64_t id)
+{
+    return weigh(r, (struct cb_command){.op = CB_OP_DELETE, .id = id});
+}
+
+/* Job 1 is in a commit that has run for 10 s, and job 2 is only in memory. */
+static void begin_slow_commit(struct core_rig *r)
+{
+    core_rig_put(r, 10);
+    core_rig_advance(r, CB_NS_PER_S);
+    core_turn(r->core);
+    assert_true(core_rig_is_committing(r));
+    core_rig_put(r, 10);
+    core_rig_advance(r, 10 * CB_NS_PER_S);
+}
+
+static void only_stored_jobs_count_and_only_behind_a_commit(void **state)
+{
+    struct core_rig *r = *state;
+    begin_slow_commit(r);
+    assert_int_equal(weigh_delete(r, 1), 0);
+    r->replica.deferred_bytes = 1;
+    assert_int_equal(weigh_delete(r, 1), 1);
+    assert_int_equal(weigh_delete(r, 2), 0);
+    assert_int_equal(weigh_delete(r, 3), 0);
+    assert_int_equal(r->events.weigh(r->events.data, cb_span_str("no entry")), 0);
+}
+
+static void a_delay_sets_a_timer_and_is_reported_as_busy(void **state)
+{
+    struct core_rig *r = *state;
+    struct replica_ack ack = {.is_awaited = true, .weight = 1000000};
+    begin_slow_commit(r);
+    r->replica.deferred_bytes = 1;
+    assert_true(r->events.may_ack(r->events.data, &(struct replica_ack){0}));
+    assert_false(r->events.may_ack(r->events.data, &ack));
+    assert_int_equal(r->timers[CORE_TIMER_PACE], r->mono_ns + REPLICA_ACK_DELAY_MAX_MS * MS);
+    core_before_sleep(r->core);
+    assert_true(r->replica.is_busy);
+    (void)weigh(r, (struct cb_command){.op = CB_OP_PUT, .ttr = 3, .body = cb_span_str("x")});
+    assert_true(r->events.may_ack(r->events.data, &ack));
+    r->replica.deferred_bytes = 0;
+    core_rig_advance(r, 2 * CB_NS_PER_S);
+    core_before_sleep(r->core);
+    assert_false(r->replica.is_busy);
+}
+
+static void run(struct core_rig *r, unsigned ms)
+{
+    for (unsigned i = 0; i < ms / 100; i++) {
+        core_rig_advance(r, 100 * MS);
+        core_turn(r->core);
+    }
+}
+
+/* The new leader's first entry never commits. */
+static void a_leader_names_the_follower_that_sets_the_pace(void **state)
+{
+    struct core_rig *r = *state;
+    core_rig_role(r, REPLICA_LEADER);
+    r->replica.match[0] = 70;
+    r->replica.match[2] = 90;
+    r->replica.is_busy_of[0] = r->replica.is_busy_of[2] = true;
+    run(r, 3000);
+    assert_int_equal(core_slow_database(r->core), 0);
+    r->replica.is_quorum_busy = true;
+    run(r, 200);
+    assert_int_equal(core_slow_database(r->core), 3);
+    assert_true(core_rig_reports(r, "n3"));
+    r->replica.is_quorum_busy = false;
+    run(r, 6000);
+    assert_int_equal(core_slow_database(r->core), 0);
+    r->replica.is_over_limit = true;
+    run(r, 200);
+    assert_int_equal(core_slow_database(r->core), RIG_SELF);
+}
+
+static void a_handover_waits_for_a_busy_successor(void **state)
+{
+    struct core_rig *r = *state;
+    core_rig_role(r, REPLICA_LEADER);
+    r->replica.match[2] = 80;
+    r->replica.last_index = 90;
+    run(r, 200);
+    assert_int_equal(core_ack_delay_max_ms(r->core), 0);
+    r->replica.is_busy_of[2] = true;
+    assert_true(core_hand_over(r->core, HANDOVER_STOP, 3));
+    assert_int_equal(core_ack_delay_max_ms(r->core), REPLICA_ACK_DELAY_MAX_MS);
+    run(r, REPLICA_ACK_DELAY_MAX_MS);
+    r->replica.match[2] = 90;
+    run(r, 100);
+    assert_int_equal(r->replica.transfers, 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, init, fini)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(changed_jobs_are_delayed_up_to_a_limit),
+        cmocka_unit_test(the_overdraft_is_spread_over_several_commits),
+        cmocka_unit_test(short_ttrs_rule_out_delays),
+        cmocka_unit_test(a_ttr_counts_for_its_own_length),
+        TEST(only_stored_jobs_count_and_only_behind_a_commit),
+        TEST(a_delay_sets_a_timer_and_is_reported_as_busy),
+        TEST(a_leader_names_the_follower_that_sets_the_pace),
+        TEST(a_handover_waits_for_a_busy_successor),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
