@@ -38,6 +38,7 @@ add_executable(coolbeans-sim
   sim_age.c
   sim_answers.c sim_args.c sim_call.c sim_calm.c sim_catch_up.c sim_check.c sim_clock.c sim_conn.c sim_faults.c
   sim_faults_moments.c sim_faults_net.c sim_job_changes.c sim_lasting.c sim_leave.c sim_limits.c sim_main.c sim_members.c
+  sim_grid.c sim_grid_clients.c sim_grid_rows.c
   sim_firewall.c sim_flood.c sim_members_moments.c sim_node.c sim_notice.c
   sim_operator.c sim_options.c sim_policies.c sim_proxy.c sim_reach.c
   sim_reads.c sim_resets.c sim_run.c sim_socket.c sim_space.c
@@ -75,6 +76,11 @@ endfunction()
 
 cb_sim_test(corpus 1200 coolbeans-sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/corpus.txt -q)
 cb_sim_test(seeds 3600 coolbeans-sim --first 1 ${sim_series} -q)
+if(NOT CB_SANITIZE)
+  cb_sim_test(grid 600 coolbeans-sim --seed 1 -q --grid
+    "3/@(down/x10/@(fresh/drain+puts|lagged/@(puts|burst)|missed/workers)/none|up/x10/fresh/drain/stop)/new")
+  cb_add_test(sim_grid_long long 3600 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/grid.py $<TARGET_FILE:coolbeans-sim>)
+endif()
 cb_add_test(sim_seeds_long long 3600 coolbeans-sim --first 1 --count 1000 -q --json ${sim_json})
 cb_add_test(sim_counters long 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/counters.py ${sim_json})
 set_tests_properties(sim_seeds_long PROPERTIES FIXTURES_SETUP sim_series)

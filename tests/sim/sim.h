@@ -44,6 +44,7 @@
 #include "support/store_mem.h"
 
 #define SIM_EXIT_VIOLATION 3
+#define SIM_PAGE_BYTES 4096
 #define SIM_SKIP_MAX 256 /* faults of a run that --skip can name */
 
 struct sim;
@@ -108,6 +109,7 @@ struct sim_node {
     bool db_is_hung;
     uint64_t db_slow_until_ns;    /* the end of a commit that the slow-disk fault prolongs */
     uint64_t commit_ns;           /* is added to each commit of its database */
+    uint64_t db_bytes_per_s;      /* with a page for each changed record; 0: they take no time */
     uint64_t sync_ns;             /* of a disk that stays slow; otherwise 0 */
     struct core_state_ask backup; /* the next request; its address stands for the call */
     struct sim_put put;
@@ -684,6 +686,8 @@ void sim_check_end(struct sim *s);
 
 /* Returns the limit of a node's deferred entries. */
 uint64_t sim_flood_deferred_max(const struct sim *s);
+/* As in replica_events, by the rule of the node's release. */
+bool sim_flood_may_ack(void *core, const struct replica_ack *ack);
 /* Call it before the node's replica starts. */
 void sim_flood_loaded(struct sim_node *n);
 /* The node begins a commit, which will take this long. */

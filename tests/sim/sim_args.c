@@ -29,6 +29,9 @@ const char sim_args_usage[] =
     "  --early-delete every seed's proxies have that option, instead of one in three\n"
     "  --aged         every seed's numbers begin near 2^31 or 2^32, instead of one in four\n"
     "  --young        no seed's numbers do\n"
+    "  --grid ROWS    every seed scores these rows of the grid for pacing, such as '3/down/*'\n"
+    "  --grid-mib N   the memory of its nodes (default 256)\n"
+    "  --grid-jobs N  the jobs in each of its tubes (default 60000)\n"
     "  --json FILE    writes what was counted\n"
     "  --digests      prints the digest of each seed\n"
     "  --stop-at-first ends a series at the first seed that fails\n"
@@ -74,6 +77,9 @@ static const struct {
     {"young", FLAG, AT(is_young)},
     {"history", TEXT, AT(history)},
     {"here", FLAG, AT(is_here)},
+    {"grid", TEXT, AT(grid)},
+    {"grid-mib", NUMBER, AT(grid_mib)},
+    {"grid-jobs", NUMBER, AT(grid_jobs)},
 };
 
 #define OPTIONS (sizeof table / sizeof table[0])
@@ -145,7 +151,8 @@ bool sim_args_parse(struct sim_args *a, int argc, char **argv)
         options[i].name = table[i].name;
         options[i].has_arg = table[i].kind == FLAG ? no_argument : required_argument;
     }
-    *a = (struct sim_args){.first = 1, .count = 100, .jobs = 2};
+    *a =
+        (struct sim_args){.first = 1, .count = 100, .jobs = 2, .grid_mib = 256, .grid_jobs = 60000};
     int letter;
     int which;
     while ((letter = getopt_long(argc, argv, "vqh", options, &which)) != -1) {

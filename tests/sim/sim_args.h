@@ -22,6 +22,8 @@ struct sim_args {
     bool is_aged, is_young; /* in every seed */
     const char *history, *json, *seeds_file;
     bool prints_digests;
+    const char *grid; /* a pattern of rows */
+    uint64_t grid_mib, grid_jobs;
 };
 
 /* False: what is said there makes no sense, or help is wanted. A name that does not exist ends the

@@ -7,9 +7,12 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "node/core/core_internal.h"
 #include "sim/sim_firewall.h"
+#include "sim/sim_grid.h"
 #include "sim/sim_lasting.h"
 
+#define OVERDRAFT_TTR_MIN_S 30 /* docs/reference/limits.md */
 #define LOOK_NS (20 * CB_NS_PER_MS)
 /* The part of its session's timeout after which a proxy closes its clients (design D3), less what
  * its clock may drift. */
@@ -126,8 +129,18 @@ static uint32_t core_of(struct sim *s, const struct sim_proxy *p)
     return is_enough ? nodes : 0;
 }
 
-/* Returns true if an injected slow commit delays the quorum: too few nodes have a backlog within
- * its limit, or all have a backlog, so that none could serve. Such commits are too frequent for
+/* Returns true if the backlog is so large that the node acknowledges nothing. With short TTRs, or
+ * an earlier release, it has no overdraft. */
+static bool is_backlog_full(const struct sim_node *n)
+{
+    uint32_t ttr_s = n->core->pace.ttr.seconds;
+    bool has_overdraft = !n->is_old && (ttr_s == 0 || ttr_s >= OVERDRAFT_TTR_MIN_S);
+    return replica_deferred_bytes(n->replica) >
+           (1U + has_overdraft) * sim_flood_deferred_max(n->sim);
+}
+
+/* Returns true if an injected slow commit delays the quorum: too few nodes have a backlog that is not
+ * full, or all have a backlog, so that none could serve. Such commits are too frequent for
  * is_well, where each would end the calm even if the quorum did not need it. */
 static bool quorum_waits_for_commit(struct sim *s, uint32_t nodes)
 {
@@ -140,7 +153,7 @@ static bool quorum_waits_for_commit(struct sim *s, uint32_t nodes)
         if ((nodes >> id & 1) != 0) {
             uint64_t backlog = replica_deferred_bytes(n->replica);
             bool is_slow = backlog > 0 && sim_now(s) < n->db_slow_until_ns;
-            acknowledging += !is_slow || backlog <= sim_flood_deferred_max(s);
+            acknowledging += !is_slow || !is_backlog_full(n);
             has_slow_commit |= is_slow;
             can_one_serve |= backlog == 0;
         }
@@ -214,7 +227,9 @@ static void on_look(void *arg)
 void sim_calm_start(struct sim *s)
 {
     s->calm = cb_calloc(1, sizeof *s->calm);
-    on_look(s);
+    if (!sim_is_grid(s)) { /* which has its own limits for waits */
+        on_look(s);
+    }
 }
 
 /* ---- what of it concerns a client ---- */

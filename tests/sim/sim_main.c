@@ -17,6 +17,7 @@
 #include "history/history_check.h"
 #include "sim/sim_age.h"
 #include "sim/sim_args.h"
+#include "sim/sim_grid.h"
 
 #define SEED_CPU_MAX_S 120
 #define FAILED_MAX 20 /* then a series ends */
@@ -137,6 +138,9 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
     }
     sim_upgrade_draw(&o);
     reduce(a, &o);
+    if (a->grid != NULL) {
+        sim_grid_options(&o, a);
+    }
     if (a->is_verbose) {
         sim_options_print(&o);
     }

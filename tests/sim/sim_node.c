@@ -7,6 +7,7 @@
 #include "common/base/cb_mem.h"
 #include "sim/sim.h"
 #include "sim/sim_age.h"
+#include "sim/sim_grid.h"
 
 #define TURN_MAX_NS 200000 /* from an event to the end of the loop's turn */
 #define WORK_NS (20 * CB_NS_PER_MS)
@@ -342,7 +343,7 @@ static void on_store_notify(void *data)
 
 static void make_core(struct sim_node *n)
 {
-    const struct core_config config = {
+    struct core_config config = {
         .session_timeout_ns = n->sim->options.session_timeout_ns,
         .reserve_space = SIM_RESERVE_SPACE,
         .version = "0",
@@ -376,6 +377,12 @@ static void make_core(struct sim_node *n)
         .answer_state = sim_state_answer,
         .die = die,
     };
+    if (sim_is_grid(n->sim)) { /* the daemon's own limits, which are too large for the oracle */
+        config.deferred_max = 0;
+        config.memory_limit = n->sim->options.grid.memory_limit;
+        n->core = members_create_core(n->members, &config, &env);
+        return;
+    }
     n->core = members_create_core(n->members, &config, &env);
     core_watch(n->core, watch, n);
     sim_age_loaded(n);
@@ -402,10 +409,11 @@ static void make_replica(struct sim_node *n)
     c.snapshot_threshold = s->options.snapshots[n->id].threshold;
     c.snapshot_trailing = s->options.snapshots[n->id].trailing;
     c.inflight_max = s->options.inflight_max;
-    c.log_bytes = s->options.log_bytes;
+    c.log_bytes = sim_is_grid(s) ? c.log_bytes : s->options.log_bytes;
     c.seed = (uint32_t)sim_between(s, 1, UINT32_MAX);
     c.segment_size = SEGMENT_SIZE;
     core_replica_events(n->core, &events);
+    events.may_ack = sim_flood_may_ack;
     if (must_bootstrap(n)) {
         sim_age_bootstrap(n, &c);
     }

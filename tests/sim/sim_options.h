@@ -111,8 +111,12 @@ struct sim_options {
     bool is_aged; /* see sim_age.h; otherwise `age` is all 0 */
     struct sim_age age;
     bool draws_resets;
-    bool has_resets;     /* of disks (sim_resets.c); there are no clients then */
-    bool has_apps;       /* applications (sim_app.h) run instead of the random clients */
+    bool has_resets; /* of disks (sim_resets.c); there are no clients then */
+    bool has_apps;   /* applications (sim_app.h) run instead of the random clients */
+    struct {
+        const char *rows; /* a pattern; NULL: this is no run of the grid (sim_grid.h) */
+        uint64_t memory_limit, jobs;
+    } grid;
     uint32_t old_level;  /* the feature level of members of an earlier release; 0: there are none */
     uint64_t upgrade_ns; /* when their rolling upgrade begins; 0: any restart can upgrade one */
 };

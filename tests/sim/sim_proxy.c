@@ -4,6 +4,7 @@
 
 #include "sim/sim.h"
 #include "sim/sim_age.h"
+#include "sim/sim_grid.h"
 #include "sim/sim_leave.h"
 #include "sim/sim_reach.h"
 
@@ -55,7 +56,9 @@ static void after_event(void *ctx)
     }
     if (!p->turn_is_due && !p->is_turn) {
         p->turn_is_due = true;
-        fake_at(&p->process, sim_now(p->sim) + sim_between(p->sim, 0, TURN_MAX_NS), on_turn,
+        /* A turn visits all sockets, so the grid's thousands of clients get fewer turns. */
+        uint64_t max_ns = TURN_MAX_NS + (sim_is_grid(p->sim) ? p->conns_opened * 8000 : 0);
+        fake_at(&p->process, sim_now(p->sim) + sim_between(p->sim, 0, max_ns), on_turn,
                 sim_drop_nothing, p);
     }
     p->is_turn = false;

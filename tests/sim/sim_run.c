@@ -14,6 +14,7 @@
 #include "sim/sim_age.h"
 #include "sim/sim_catch_up.h"
 #include "sim/sim_firewall.h"
+#include "sim/sim_grid.h"
 #include "sim/sim_lasting.h"
 
 #define CONVERGE_NS (120 * CB_NS_PER_S)
@@ -66,7 +67,7 @@ void sim_note(struct sim *s, uint64_t a, uint64_t b)
 
 void sim_note_bytes(struct sim *s, uint64_t a, struct cb_span bytes)
 {
-    sim_note(s, a, cb_hash(bytes.ptr, bytes.len));
+    sim_note(s, a, sim_is_grid(s) ? bytes.len : cb_hash(bytes.ptr, bytes.len));
 }
 
 static void say(struct sim *s, const char *text)
@@ -290,6 +291,10 @@ void sim_run(struct sim *s, const struct sim_options *o, bool verbose)
     make_world(s);
     cb_log_init(&log);
     start(s);
+    if (sim_is_grid(s)) {
+        sim_grid_run(s);
+        return;
+    }
     (void)run_until(s, o->duration_ns, NULL);
     s->faults_are_over = true;
     sim_faults_end(s);

@@ -135,6 +135,10 @@ static void op_commit(struct store *base, struct store_batch *b, const struct st
     if (!s->commit_is_due) {
         s->node->db_slow_until_ns = is_slow ? sim_now(sim) + ns : 0;
     }
+    if (s->node->db_bytes_per_s != 0) {
+        ns += (b->n_ops * SIM_PAGE_BYTES + store_batch_bytes(b)) * CB_NS_PER_S /
+              s->node->db_bytes_per_s;
+    }
     ns += s->node->commit_ns + 2 * s->node->sync_ns; /* LMDB syncs its pages, then its meta page */
     schedule_commit(s, ns);
     sim_flood_committing(s->node, ns);
