@@ -139,8 +139,8 @@ static bool is_backlog_full(const struct sim_node *n)
            (1U + has_overdraft) * sim_flood_deferred_max(n->sim);
 }
 
-/* Returns true if an injected slow commit delays the quorum: too few nodes have a backlog that is not
- * full, or all have a backlog, so that none could serve. Such commits are too frequent for
+/* Returns true if an injected slow commit delays the quorum: too few nodes have a backlog that is
+ * not full, or all have a backlog, so that none could serve. Such commits are too frequent for
  * is_well, where each would end the calm even if the quorum did not need it. */
 static bool quorum_waits_for_commit(struct sim *s, uint32_t nodes)
 {

@@ -79,7 +79,7 @@ static void await_replies(struct sim *s, const uint64_t *replies_due)
     }
 }
 
-/* Priorities and delays are random, so that the jobs leave in another order than they are stored. */
+/* Priorities and delays are random, so that a drain changes scattered records. */
 static void fill(struct grid_load *load, const char *tube, bool is_delayed, unsigned ttr)
 {
     enum { BATCH = 1000 };

@@ -24,8 +24,8 @@ struct grid_row {
     char columns[GRID_COLUMNS][24];
 };
 
-/* Returns the rows that match a pattern of fnmatch(3), in which @(a|b) is a choice, and stores their
- * number. The caller owns them. */
+/* Returns the rows that match a pattern of fnmatch(3), in which @(a|b) is a choice, and stores
+ * their number. The caller owns them. */
 struct grid_row *grid_rows_take(const char *pattern, size_t *count);
 /* Returns true if the column is one of these words, which `|` separates. */
 bool grid_is(const struct grid_row *row, enum grid_column column, const char *words);

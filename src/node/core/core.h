@@ -241,7 +241,7 @@ bool core_refuses_clients(const struct core *c);
 /* Returns an estimate of the memory that jobs, caches and the log use now. */
 uint64_t core_memory_in_use(const struct core *c);
 
-/* On a leader: returns the id of the member for whose database commands have lately waited, or 0. */
+/* On a leader: returns the member for whose database commands have lately waited, or 0. */
 uint64_t core_slow_database(const struct core *c);
 /* On a leader: returns for how long a follower may now delay the commit of an entry on purpose. */
 uint64_t core_ack_delay_max_ms(const struct core *c);

@@ -9,8 +9,8 @@
 #define CHANGES_PER_JOB (2 * 4)
 /* The overdraft lasts for this many commits. */
 #define OVERDRAFT_COMMITS 7
-/* A job's reserve and its delete both wait, and its TTR runs meanwhile. Below these TTRs, delays for
- * changed jobs and for the overdraft would make more jobs run twice than one long stop does. */
+/* A job's reserve and its delete both wait, and its TTR runs meanwhile. Below these TTRs, delays
+ * for changed jobs and for the overdraft would make more jobs run twice than one long stop does. */
 #define CHANGES_TTR_MIN_S 10
 #define OVERDRAFT_TTR_MIN_S 30
 /* Shorter delays add up, because timers count in milliseconds. */
