@@ -1,14 +1,17 @@
 #include "common/calendar/zone_files.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_tube_name.h"
+#include "common/sys/cb_errno.h"
 #include "common/sys/cb_file.h"
 
 /* Limits a file. The largest real one has 4 KiB. */
@@ -18,6 +21,7 @@ struct zone_file {
     struct zone_file *older;
     uint8_t *bytes; /* NULL: there is no valid file */
     struct zone zone;
+    time_t failed_s; /* when a read has failed that may succeed later; 0: none has */
 };
 
 /* A name cannot leave the directory. The capital excludes "localtime", which differs by host. */
@@ -32,8 +36,11 @@ static bool read_file(struct zone_file *f, const char *root, const char *dir, st
     struct cb_buf path = CB_BUF_NULL;
     struct cb_buf bytes = CB_BUF_NULL;
     cb_buf_printf(&path, "%s%s/%.*s%c", root, dir, (int)name.len, name.ptr, '\0');
-    if (cb_file_read((const char *)path.base, FILE_MAX, &bytes) == 0 &&
-        zone_parse_file(&f->zone, cb_buf_span(&bytes))) {
+    int err = cb_file_read((const char *)path.base, FILE_MAX, &bytes);
+    if (err != 0 && err != EISDIR && !cb_errno_is_unreachable(err)) {
+        f->failed_s = time(NULL);
+    }
+    if (err == 0 && zone_parse_file(&f->zone, cb_buf_span(&bytes))) {
         f->bytes = cb_memdup(bytes.base, cb_buf_len(&bytes)); /* without the spare capacity */
         CB_ASSERT(zone_parse_file(&f->zone, cb_span(f->bytes, cb_buf_len(&bytes))));
     }
@@ -67,6 +74,9 @@ const struct zone *zone_files_get(struct zone_files *files, struct cb_span name)
         f->older = files->newest;
         files->newest = f;
         cb_map_put(&files->by_hash, hash, f);
+        find_file(f, name);
+    } else if (f->bytes == NULL && f->failed_s != 0 && f->failed_s != time(NULL)) {
+        f->failed_s = 0;
         find_file(f, name);
     }
     return f->bytes != NULL ? &f->zone : NULL;

@@ -14,7 +14,8 @@ struct zone_files {
     struct zone_file *newest;
 };
 
-/* Returns NULL if the host has no valid file for that name. */
+/* Returns NULL if the host has no valid file for that name. A read that fails, as for lack of
+ * descriptors, is repeated at most once a second. */
 const struct zone *zone_files_get(struct zone_files *files, struct cb_span name);
 /* Leaves it empty and usable. */
 void zone_files_fini(struct zone_files *files);

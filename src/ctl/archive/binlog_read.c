@@ -305,9 +305,11 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
 /* Such a read raises SIGBUS. On a full tmpfs, so does a read of a hole. */
 static void watch(const struct binlog *b)
 {
-    static bool is_installed;
+    struct sigaction old;
     const struct sigaction action = {.sa_sigaction = on_bus_error, .sa_flags = SA_SIGINFO};
-    is_installed = is_installed || sigaction(SIGBUS, &action, &previous_action) == 0;
+    if (sigaction(SIGBUS, &action, &old) == 0 && old.sa_sigaction != on_bus_error) {
+        previous_action = old;
+    }
     watched = b;
 }
 

@@ -44,8 +44,8 @@ static void take_line(char **rest, const char *key, char out[static CB_ADDRESS_M
     (void)snprintf(out, CB_ADDRESS_MAX, "%s", has_key ? line + strlen(key) : "");
 }
 
-/* Returns the network namespace. */
-static uint64_t read_addresses(struct ctl_served *out, int fd)
+/* Also sets the network namespace. Returns false, with errno, if the file cannot be read. */
+static bool read_addresses(struct ctl_served *out, int fd, uint64_t *network_out)
 {
     char text[TEXT_MAX + 1];
     char network[CB_ADDRESS_MAX];
@@ -53,7 +53,10 @@ static uint64_t read_addresses(struct ctl_served *out, int fd)
     char is_private[CB_ADDRESS_MAX];
     char *rest = text;
     ssize_t n = pread(fd, text, TEXT_MAX, 0);
-    text[n > 0 ? n : 0] = '\0';
+    if (n < 0) {
+        return false;
+    }
+    text[n] = '\0';
     out->is_node_stopped = strstr(text, "\n" STOPPED_LINE) != NULL;
     const char *mark = strstr(text, "\n" TEMPORARY_KEY);
     out->temporary_mark = mark != NULL ? strtoull(mark + strlen("\n" TEMPORARY_KEY), NULL, 16) : 0;
@@ -64,7 +67,8 @@ static uint64_t read_addresses(struct ctl_served *out, int fd)
     take_line(&rest, "private ", is_private);
     out->is_private = strcmp(is_private, "yes") == 0;
     out->cluster = strtoull(cluster, NULL, 16);
-    return strtoull(network, NULL, 10);
+    *network_out = strtoull(network, NULL, 10);
+    return true;
 }
 
 static int open_lock(struct ctl_served *out, const char *dir, int flags, struct cb_buf *error)
@@ -103,8 +107,8 @@ int ctl_served_lock(struct ctl_served *out, const char *dir, struct cb_buf *erro
     if (fd < 0) {
         return -1;
     }
-    if (take_locks(fd)) {
-        (void)read_addresses(out, fd);
+    uint64_t network;
+    if (take_locks(fd) && read_addresses(out, fd, &network)) {
         out->temporary_mark = 0;
         return fd;
     }
@@ -114,7 +118,8 @@ int ctl_served_lock(struct ctl_served *out, const char *dir, struct cb_buf *erro
                       "directory with -b DIR",
                       dir);
     } else {
-        cb_buf_printf(error, "cannot lock %s/" CTL_SERVED_LOCK ": %s", dir, strerror(errno));
+        cb_buf_printf(error, "cannot lock or read %s/" CTL_SERVED_LOCK ": %s", dir,
+                      strerror(errno));
     }
     (void)close(fd);
     return -1;
@@ -149,8 +154,9 @@ static bool has_mark(int fd, uint64_t mark)
 {
     struct ctl_served served;
     struct stat st;
-    (void)read_addresses(&served, fd);
-    return served.temporary_mark == mark && fstat(fd, &st) == 0 && st.st_nlink > 0;
+    uint64_t network;
+    return read_addresses(&served, fd, &network) && served.temporary_mark == mark &&
+           fstat(fd, &st) == 0 && st.st_nlink > 0;
 }
 
 int ctl_served_lock_abandoned(const char *dir, uint64_t mark)
@@ -181,7 +187,12 @@ bool ctl_served_load(struct ctl_served *out, const char *dir, struct cb_buf *err
     if (fd < 0) {
         return false;
     }
-    uint64_t network = read_addresses(out, fd);
+    uint64_t network;
+    if (!read_addresses(out, fd, &network)) {
+        cb_buf_printf(error, "cannot read %s/" CTL_SERVED_LOCK ": %s", dir, strerror(errno));
+        (void)close(fd);
+        return false;
+    }
     bool is_running = fcntl(fd, F_GETLK, &holder) == 0 && holder.l_type != F_UNLCK;
     (void)close(fd);
     if (!is_running) {

@@ -33,6 +33,10 @@ static void load_file(void *ctx, const char *name)
         return;
     }
     int error = s->disk->ops->read(s->disk, name, &file);
+    if (error != 0) { /* a passing fault must not cost the file's jobs */
+        cb_buf_clear(&file);
+        error = s->disk->ops->read(s->disk, name, &file);
+    }
     if (error == EACCES || error == EPERM) {
         s->denial = error;
         (void)snprintf(s->denied, sizeof(s->denied), "%s", name);
@@ -169,10 +173,25 @@ static bool apply_records(const struct scan *s, uint64_t proof)
     return true;
 }
 
+/* Tries twice, as for a single file. */
+static bool load_files(struct scan *s)
+{
+    size_t n;
+    if (s->disk->ops->list(s->disk, load_file, s) == 0) {
+        return true;
+    }
+    struct cb_buf *files = files_of(s->out, &n);
+    for (size_t i = 0; i < n; i++) {
+        cb_buf_fini(&files[i]);
+    }
+    cb_buf_clear(&s->out->files);
+    return s->disk->ops->list(s->disk, load_file, s) == 0;
+}
+
 static bool scan_files(struct scan *s, uint64_t proof)
 {
     size_t n;
-    if (s->disk->ops->list(s->disk, load_file, s) != 0) {
+    if (!load_files(s)) {
         return false;
     }
     const struct cb_buf *files = files_of(s->out, &n);

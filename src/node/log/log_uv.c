@@ -38,7 +38,7 @@ struct disk {
     uv_loop_t *loop;
     char dir[PATH_MAX];
     int dir_fd;          /* changes go through this, so they follow a folder that is moved */
-    int dir_error;       /* why dir_fd is -1; `list` and the first open report it */
+    int dir_error;       /* why dir_fd is -1 */
     struct log_aio *aio; /* NULL: there is none */
 };
 
@@ -70,9 +70,6 @@ static void join(char out[static PATH_MAX], const struct disk *d, const char *na
 
 static int op_list(struct log_disk *base, void (*fn)(void *ctx, const char *name), void *ctx)
 {
-    if (of(base)->dir_error != 0) {
-        return of(base)->dir_error;
-    }
     DIR *dir = opendir(of(base)->dir);
     if (dir == NULL) {
         return errno;
@@ -123,6 +120,12 @@ static int op_read(struct log_disk *base, const char *name, struct cb_buf *out)
     return error;
 }
 
+/* Returns why a call through dir_fd has failed. Without that descriptor, errno is only EBADF. */
+static int cause(const struct disk *d)
+{
+    return d->dir_error != 0 ? d->dir_error : errno;
+}
+
 /* A running node outlives its files, because it may hold the last copy of the jobs. */
 static int ignore_deletion(const struct disk *d, int error)
 {
@@ -132,7 +135,7 @@ static int ignore_deletion(const struct disk *d, int error)
 static int op_sync(struct log_disk *base)
 {
     int fd = openat(of(base)->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd >= 0 && cb_sync(fd) == 0 ? 0 : errno;
+    int error = fd >= 0 && cb_sync(fd) == 0 ? 0 : cause(of(base));
     if (fd >= 0) {
         (void)close(fd);
     }
@@ -153,7 +156,7 @@ static int open_file(const struct disk *d, const char *name, int flags, struct l
 {
     int fd = openat(d->dir_fd, name, flags | O_RDWR | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return error_of(d->dir_error != 0 ? d->dir_error : errno);
+        return error_of(cause(d));
     }
     bool is_direct =
         cb_sync_is_enabled() && !has_large_sectors(fd) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
@@ -217,12 +220,14 @@ static int fill(const struct log_disk *d, struct log_file *f, size_t size, size_
 
 static int op_rename(struct log_disk *base, const char *from, const char *to)
 {
-    return renameat(of(base)->dir_fd, from, of(base)->dir_fd, to) == 0 ? 0 : error_of(errno);
+    return renameat(of(base)->dir_fd, from, of(base)->dir_fd, to) == 0 ? 0
+                                                                       : error_of(cause(of(base)));
 }
 
 static int op_remove(struct log_disk *base, const char *name)
 {
-    return unlinkat(of(base)->dir_fd, name, 0) == 0 || errno == ENOENT ? 0 : error_of(errno);
+    return unlinkat(of(base)->dir_fd, name, 0) == 0 || errno == ENOENT ? 0
+                                                                       : error_of(cause(of(base)));
 }
 
 /* Gives a draft its name durably, unless that name exists. Some file systems lack RENAME_NOREPLACE,
@@ -230,7 +235,8 @@ static int op_remove(struct log_disk *base, const char *name)
 static int publish(struct log_disk *base, const char *draft, const char *name)
 {
     struct stat st;
-    int error = fstatat(of(base)->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 ? EEXIST : errno;
+    int error =
+        fstatat(of(base)->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 ? EEXIST : cause(of(base));
     error = error != ENOENT ? error : ignore_deletion(of(base), op_rename(base, draft, name));
     return error != 0 ? error : op_sync(base);
 }

@@ -112,6 +112,16 @@ static const struct slot *find(const struct cb_buf *table, struct cb_span key)
 
 /* ---- values ---- */
 
+/* Tries twice, because a passing fault must not cost a job. */
+static bool read_exactly(int fd, uint8_t *to, size_t len, off_t at)
+{
+    ssize_t n = pread(fd, to, len, at);
+    if (n < 0) {
+        n = pread(fd, to, len, at);
+    }
+    return n == (ssize_t)len;
+}
+
 /* Returns the stored bytes, valid until the next call; they are empty if they cannot be read. */
 static MDB_val load(struct store_salvage *s, const struct slot *slot)
 {
@@ -119,7 +129,7 @@ static MDB_val load(struct store_salvage *s, const struct slot *slot)
         return (MDB_val){0};
     }
     uint8_t *to = cb_buf_reserve(&s->stored, slot->size + 1);
-    bool ok = pread(s->fd, to, slot->size, (off_t)slot->at) == (ssize_t)slot->size;
+    bool ok = read_exactly(s->fd, to, slot->size, (off_t)slot->at);
     return (MDB_val){.mv_size = ok ? slot->size : 0, .mv_data = to};
 }
 
@@ -324,7 +334,7 @@ static void scan_leaves(struct store_salvage *s, uint64_t last_page)
 
 static bool read_meta_page(int fd, size_t at, uint8_t out[static META_END])
 {
-    return pread(fd, out, META_END, (off_t)at) == META_END &&
+    return read_exactly(fd, out, META_END, (off_t)at) &&
            store_u32(out + META_MAGIC_AT) == META_MAGIC &&
            store_u32(out + META_VERSION_AT) == META_VERSION;
 }

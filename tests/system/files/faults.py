@@ -29,6 +29,10 @@ def contents(folder):
     return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
+def is_kill(point):
+    return point is not None and point.fault == "kill"
+
+
 def sample(count):
     """Returns the occurrences to try: all, or the first, the last and some between them."""
     if count <= REPEATS_MAX:
@@ -37,9 +41,9 @@ def sample(count):
 
 
 class Sweep:
-    """Processes with the environment `env` get faults in the folder `dir`. Each trial starts with its first contents.
+    """The tool, and processes with the environment `env`, get faults in the folder `dir`.
 
-    The variable POINTS selects points by a regular expression.
+    Each trial starts with the same contents. The variable POINTS selects points by a regular expression.
     """
 
     def __init__(self, cluster):
@@ -53,6 +57,7 @@ class Sweep:
             file.truncate(HEAD.size + CALLS_MAX * NAME_SIZE)
             self.control = mmap.mmap(file.fileno(), 0)
         self.env = {"LD_PRELOAD": str(library), "FILE_FAULTS": file.name, "LC_ALL": "C"}
+        self.tool.env.update(self.env)  # its checks run outside `fault`, and save the time of their syncs
 
     def __enter__(self):
         return self
@@ -110,22 +115,22 @@ class Sweep:
         trial(None)
 
     def program(self, name, run, is_done, is_intact=lambda: None):
-        """Sweeps run(env), which returns a CompletedProcess. The last two arguments fail a check, or return.
+        """Sweeps run(), which returns a CompletedProcess. The last two arguments fail a check, or return.
 
         is_done     the result is complete
         is_intact   what existed before is still there; called after a run that has failed
         """
         def trial(point):
             with self.fault(point):
-                done = run(self.env)
+                done = run()
             check(point or done.returncode == 0, f"it fails without a fault: {done.stderr}")
             if done.returncode != 0:
                 is_intact()
                 # A command may refuse to repeat a run that had failed after its last change.
-                again = run({})
+                again = run()
                 with explained(f"after a second run with status {again.returncode} ({again.stderr[-200:]})"):
                     is_done()
-                check(point.fault == "kill" or os.strerror(errno.EIO) in done.stderr,
+                check(is_kill(point) or os.strerror(errno.EIO) in done.stderr,
                       f"status {done.returncode} without the cause: {done.stderr[-300:]}")
             else:
                 with explained("after status 0"):
@@ -134,8 +139,8 @@ class Sweep:
 
     def command(self, name, words, is_done, is_intact=lambda: None, **env):
         """Sweeps a command of the tool. `words` is a list, or a function that returns one."""
-        def run(faults):
-            return self.tool.using(**env, **faults)(*(words() if callable(words) else words), code=None)
+        def run():
+            return self.tool.using(**env)(*(words() if callable(words) else words), code=None)
         self.program(name, run, is_done, is_intact)
 
     def refusal(self, name, words):
@@ -144,7 +149,7 @@ class Sweep:
 
         def trial(point):
             with self.fault(point):
-                done = self.tool.using(**self.env)(*words, code=None)
+                done = self.tool(*words, code=None)
             after = contents(self.dir)
             equal([path for path in before if after.get(path) != before[path]], [], "the changed files")
             check(done.returncode != 0, "status 0")

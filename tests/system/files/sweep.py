@@ -17,9 +17,11 @@ import textwrap
 
 import read_backup
 from cbtest import testing
+from cbtest.beanstalk import parse_address
 from cbtest.cluster import PATIENCE_S, Cluster
+from cbtest.ports import free_address
 from cbtest.testing import ROOT, check, equal, until
-from faults import Sweep, contents, copy
+from faults import Sweep, contents, copy, is_kill
 
 NODES = [f"n{i}=127.0.0.1:{12000 + 10 * i}" for i in (1, 2, 3)]
 
@@ -308,11 +310,11 @@ def install_for_a_user(options):
 
 # ---- scripts ----
 
-def shell(c, script, *arguments):
-    """Returns a function that runs the script with more environment variables."""
-    base = {"PATH": f"{c.bin}:{os.environ['PATH']}", "COOLBEANS_IDENTITY": "none"}
-    return lambda env: subprocess.run(["/bin/sh", "-ec", script, *arguments], env=base | env, capture_output=True,
-                                      text=True, cwd=c.dir, check=False)
+def shell(c, s, script, *arguments):
+    """Returns a function that runs the script."""
+    env = s.env | {"PATH": f"{c.bin}:{os.environ['PATH']}", "COOLBEANS_IDENTITY": "none"}
+    return lambda: subprocess.run(["/bin/sh", "-ec", script, *arguments], env=env, capture_output=True,
+                                  text=True, cwd=c.dir, check=False)
 
 
 def helm_rotation(options):
@@ -323,7 +325,7 @@ def helm_rotation(options):
                            "{{ add1 .Values.backup.keep }}": "3"}.items():
             check(text in script, f"the script lacks {text}")
             script = script.replace(text, ours)
-        run = shell(c, script)
+        run = shell(c, s, script)
 
         def backups(pattern="*.backup"):
             return {path.name for path in s.dir.glob(pattern)}
@@ -331,7 +333,7 @@ def helm_rotation(options):
         def run_until_rotated():
             """Two backups are kept, so a wrong state shows after two more."""
             for _ in range(2):
-                equal(run({}).returncode, 0, "the status of a later run")
+                equal(run().returncode, 0, "the status of a later run")
             equal(len(backups()), 2, "the number of backups")
 
         run_until_rotated()
@@ -365,7 +367,7 @@ def package_configuration(options):
 
             def is_kept():
                 equal(conf.read_text(), "name = mine\n", conf.name)
-            s.program(f"the {daemon} package", shell(c, script, "postinst", "configure"), is_kept, is_kept)
+            s.program(f"the {daemon} package", shell(c, s, script, "postinst", "configure"), is_kept, is_kept)
 
 
 # ---- the daemons ----
@@ -392,7 +394,7 @@ def history(options):
                     until("the records", PATIENCE_S, has_all_records)
                     c.process["n1"].terminate()  # so that it writes the log into the file
                     status = c.process["n1"].wait(PATIENCE_S)
-                check(status == 0 or point.fault == "kill", f"the node exited with {status}")
+                check(status == 0 or is_kill(point), f"the node exited with {status}")
                 c.start("n1")
                 until("the records after a restart", PATIENCE_S, has_all_records)
                 check(c.is_alive("n1"), "the node does not start")
@@ -405,14 +407,15 @@ def history(options):
 def proxy_state(options):
     with sweep(options, "proxy", proxies=0) as (c, s):
         file = s.dir / "state/proxy.state"
+        host, port = parse_address(free_address())
 
         def saved(key):
             return set(re.findall(rf"^{key} (.*)", file.read_text(), re.M)) if file.exists() else set()
 
         def start():
             (c.dir / "proxy.log").unlink(missing_ok=True)
-            c.spawn("proxy", "coolbeans-proxy", "--nodes", c.grpc["n1"], "-l", "unix:socket",
-                    "--state-dir", file.parent, env=s.env, cwd=c.dir)
+            c.spawn("proxy", "coolbeans-proxy", "--nodes", c.grpc["n1"], "-l", host, "-p", port,
+                    "--state-dir", file.parent, env=s.env)
             until("the saved members", PATIENCE_S, lambda: not c.is_alive("proxy") or (
                 c.lines("proxy", "upstream.attached") and saved("member") == set(c.grpc.values())))
 
@@ -425,7 +428,7 @@ def proxy_state(options):
                     status = c.process["proxy"].wait(PATIENCE_S)
                 check(len(c.lines("proxy", "proxy.state ")) <= 1, "the fault was logged twice")
                 if status != 0:
-                    equal(point.fault, "kill", f"the fault after which the proxy exited with {status}")
+                    check(is_kill(point), f"the proxy exited with {status}")
                     start()
                 equal(saved("member"), set(c.grpc.values()), "the saved members")
                 equal(saved("name"), name or saved("name"), "the saved name")

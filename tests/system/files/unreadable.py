@@ -68,6 +68,19 @@ def install_keeps_an_identity_that_it_cannot_read(options):
         check(identity.exists(), "the bundle has not repaired the identity")
 
 
+def install_leaves_old_data_to_its_owner(options):
+    with Cluster(options, "owner", nodes=1) as c:
+        c.stop_all()
+        data, owner = c.data["n1"], os.geteuid() or 65534
+        for path in data, *data.rglob("*"):
+            os.lchown(path, owner, -1)
+        c.tool("cluster", "new", "prod", "--dir", "ca", NODE)
+        (c.dir / "etc/coolbeans").mkdir(parents=True)
+        (c.dir / "etc/coolbeans/node.conf").write_text(f"data-dir = {data}\n")
+        c.tool("install", "ca/n1.bundle", "--root", c.dir, "--fresh", "--yes")
+        equal([path.stat().st_uid for path in data.glob("aside.*")], [owner], "the owner of the old data")
+
+
 def a_proxy_saves_its_state_once_it_can(options):
     with Cluster(options, "proxy", nodes=1, start=False) as c:
         folder = c.dir / "state"
@@ -94,4 +107,4 @@ def a_proxy_saves_its_state_once_it_can(options):
 if __name__ == "__main__":
     testing.main([backup_keeps_what_it_cannot_read, backup_replaces_what_is_corrupt,
                   a_home_without_access_stops_nothing, install_keeps_an_identity_that_it_cannot_read,
-                  a_proxy_saves_its_state_once_it_can])
+                  install_leaves_old_data_to_its_owner, a_proxy_saves_its_state_once_it_can])

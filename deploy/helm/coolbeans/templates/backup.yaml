@@ -47,7 +47,7 @@ spec:
                     fi
                   fi
                   if [ "$last" != "$cluster" ]; then
-                    echo "$cluster" >.cluster.new
+                    echo "$cluster" | cat >.cluster.new # unlike echo, cat names the cause of a failure
                     sync -f .
                     mv .cluster.new .cluster
                   fi

@@ -3,6 +3,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -167,6 +169,24 @@ static void only_zone_names_are_read(void **state)
     zone_files_fini(&files);
 }
 
+static void a_failed_read_of_a_zone_is_repeated(void **state)
+{
+    (void)state;
+    const struct cb_span name = cb_span_str("Etc/GMT+5");
+    struct zone_files files = {0};
+    struct rlimit limit;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
+    const struct zone *without_descriptors = zone_files_get(&files, name);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_null(without_descriptors);
+    for (unsigned i = 0; i < 500 && zone_files_get(&files, name) == NULL; i++) {
+        (void)usleep(10000);
+    }
+    assert_non_null(zone_files_get(&files, name));
+    zone_files_fini(&files);
+}
+
 static void the_shortest_interval_is_found(void **state)
 {
     (void)state;
@@ -198,6 +218,7 @@ int main(void)
         cmocka_unit_test(spellings_are_equivalent),
         cmocka_unit_test(mistakes_are_refused),
         cmocka_unit_test(rare_days_are_found),
+        cmocka_unit_test(a_failed_read_of_a_zone_is_repeated),
         cmocka_unit_test(l_is_the_last_day_of_a_month),
         cmocka_unit_test(a_change_of_the_clock_neither_drops_nor_repeats_a_run),
         cmocka_unit_test(a_minute_with_a_star_keeps_its_intervals),

@@ -2,10 +2,13 @@
  * emptied and missing files make the binlog partial. An export carries its next id. */
 #include "unit/ctl/archive/sample.h"
 
+#include <signal.h>
 #include <stdlib.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/base/cb_bytes.h"
+#include "common/sys/cb_file.h"
 #include "ctl/archive/binlog.h"
 #include "ctl/archive/binlog_record.h"
 
@@ -196,6 +199,30 @@ static void an_export_continues_above_the_ids_of_its_source(void **state)
     assert_true(unlink(path) == 0 && rmdir(dir) == 0);
 }
 
+/* A file that shrinks fails the read of its mapping, as a bad sector does. */
+static void a_failed_read_exits_with_1(void **state)
+{
+    (void)state;
+    char dir[] = "binlog-XXXXXX";
+    char path[PATH_MAX];
+    int status;
+    reset();
+    assert_non_null(mkdtemp(dir));
+    archive_path(path, "%s/binlog.1", dir);
+    assert_int_equal(cb_file_replace(path, cb_buf_span(&files[0])), 0);
+    pid_t child = fork();
+    if (child == 0) {
+        (void)signal(SIGBUS, SIG_DFL); /* instead of cmocka's handler */
+        struct archive_sink sink = {.begin = on_begin, .job = on_job};
+        const struct binlog *b = binlog_open(dir, &damage, &error);
+        _exit(b != NULL && truncate(path, 0) == 0 && binlog_read(b, 0, &sink) ? 0 : 2);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(unlink(path) == 0 && rmdir(dir) == 0);
+    assert_true(WIFEXITED(status));
+    assert_int_equal(WEXITSTATUS(status), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -203,6 +230,7 @@ int main(void)
         cmocka_unit_test(records_after_a_torn_job_are_read),
         cmocka_unit_test(corruption_is_partial),
         cmocka_unit_test(a_lost_file_is_partial),
+        cmocka_unit_test(a_failed_read_exits_with_1),
         cmocka_unit_test(a_kill_while_a_file_is_created_loses_nothing),
         cmocka_unit_test(an_export_continues_above_the_ids_of_its_source),
     };
