@@ -245,7 +245,7 @@ static const struct cb_option backup_flags[] = {
     {RATE_OPTION},
     {DATA_DIR_OPTION},
     {CLI_OPTION(backup_run, overwrite, "overwrite", FLAG, NULL),
-     .help = "replace FILE even if it is a backup of another cluster, or of a later state"},
+     .help = "replace FILE even if it is unreadable, of another cluster, or of a later state"},
     {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
      .help = "leave out tube policies, schedules, caps and attempt counts, so that release 0.2.0 "
              "can restore it"},
