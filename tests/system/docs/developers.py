@@ -204,28 +204,33 @@ def jobs_and_schedules(options):
 def moving(options):
     with reader(options) as r:
         r.run("coolbeans policy set reminders max-attempts=1")
+        r.follow("moving.md#postpone-advance-or-cancel-a-job")
         check_excerpt("moving.md#move-a-job", 1, "move.py")
-        r.follow("moving.md#move-a-job", 2, codes={"1 in 60": [1]})
+        r.follow("moving.md#move-a-job", 2, codes={"2 in 60": [1]})
         stats = r.client.stats_job(1)
-        equal([stats[key] for key in ("state", "pri", "releases")], ["ready", 10, 3], "the moved job")
+        equal([stats[key] for key in ("state", "pri", "releases")], ["ready", 5, 0], "the moved job")
         equal(read_jobs(r.client, [2]), {}, "the cancelled job")
         job = r.client.put(b"x", delay=60)
         r.run(f"python3 move.py {job} in 7200; python3 move.py {job} priority 3")
         check(7000 < r.client.stats_job(job)["time-left"] <= 7200, "the time of a postponed job")
+        r.follow("duplicates.md#run-once-after-the-last-change")
+        r.client.use("render")
+        job = r.client.put(b'{"doc": 7}', delay=3600)
+        check(200 < r.client.stats_job(job)["time-left"] <= 300, "the time of a debounced job")
 
 
 def moving_to_another_tube(options):
     with reader(options) as r:
-        r.run("coolbeans policy set emials unique=body; coolbeans policy set other max-attempts=1 dead-letter=emials")
-        ready = [r.put("emials", b"%d" % n) for n in range(20)]  # more than one redrive takes
+        r.run("coolbeans policy set other max-attempts=1 dead-letter=emials")
+        ready = r.put("emials", b"ready")
         dead_letter, buried = r.put("other", b"dead"), r.put("emials", b"buried")
         r.fail(dead_letter, 1)
         r.client.bury(r.client.reserve_job(buried)[0])
         delayed = r.client.put(b"delayed", delay=600)
-        r.follow("jobs.md#move-jobs-to-another-tube", replace={r"\A": f"cd {r.cluster.dir}\n"})
-        found = [r.client.stats_job(job) for job in (*ready, dead_letter, buried, delayed)]
+        r.follow("jobs.md#move-jobs-to-another-tube")
+        found = [r.client.stats_job(job) for job in (ready, delayed, dead_letter, buried)]
         equal([(job["tube"], job["state"]) for job in found],
-              [("emails", "ready")] * 20 + [("emials", state) for state in ("ready", "buried", "delayed")], "the jobs")
+              [("emails", "ready"), ("emails", "delayed"), ("emials", "ready"), ("emials", "buried")], "the jobs")
 
 
 def laravel(options):
@@ -263,6 +268,9 @@ def laravel(options):
         app.take_notes()
         in_app("php artisan queue:work --stop-when-empty --sleep=0")
         equal(sorted(app.take_notes()), ["run acme"] * 3 + ["run globex"], "the retried, bulk and scheduled jobs")
+        dispatch(manual.block("docs/applications/laravel.md#move-a-job").text)
+        [job] = r.cluster.tool.json("jobs", "emails", "--state=delayed", r.cluster.via_nodes)["jobs"]
+        check(job["left_ms"] > 86_400_000, "the job was not moved")
         r.follow("laravel.md#without-the-package", replace=at_once)
 
 

@@ -128,6 +128,8 @@ def an_older_cluster_refuses(options):
     with Cluster(options, "moves-old", nodes=1, start=False) as c:
         c.bins["n1"] = releases.programs(options, "0.8.0")
         with c.start_all().client() as client:
+            c.tool("restore", STORED, "--no-policies", c.via_nodes)
+            equal(stats(client, MOVED, "tube", "state", "pri"), ["slow", "ready", 3], "the restored job")
             job = client.put(b"x", delay=HOUR)
             client.ask(f"coolbeans-move {job} - 0", "INTERNAL_ERROR")
             for words in (job, c.via_proxy), (job, c.via_nodes), ("default", "--yes", c.via_nodes):
