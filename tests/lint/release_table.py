@@ -25,11 +25,12 @@ def check(root):
         if name.startswith(("tests/", "scripts/")) and name != TABLE and "/corpus/" not in name:
             text = lintlib.read(path) or ""
             found += [f"{name}: name the version {version}, not its commit" for version, commit, _ in rows
-                      if commit[:7] in text]
+                      if re.search(rf"\b{commit[:7]}", text)]
     return found
 
 
-GOOD = {TABLE: "# a comment\n0.1.0  abcdef12  1\n", PAGE: "| 0.1.0 | abcdef12 | 1 |\n", "tests/a.py": '"0.1.0"\n'}
+GOOD = {TABLE: "# a comment\n0.1.0  abcdef12  1\n", PAGE: "| 0.1.0 | abcdef12 | 1 |\n", "tests/a.py": '"0.1.0"\n',
+        "tests/digests.txt": "77abcdef1277\n"}
 BAD = [
     ("a release that the manual lacks", {TABLE: GOOD[TABLE] + "0.2.0  1234abcd  2\n"}, "differ"),
     ("another feature level", {PAGE: "| 0.1.0 | abcdef12 | 2 |\n"}, "differ"),
