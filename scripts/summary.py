@@ -50,12 +50,13 @@ def has_client_libraries():
     return run is not None and run.returncode == 0 and not run.stdout.strip()
 
 
-def has_first_release():
-    """Whose programs upgrades are tested with; a shallow clone has it not."""
+def missing_releases():
+    """Returns the versions whose commits a shallow clone lacks."""
     here = pathlib.Path(__file__).resolve().parents[1]
-    first = re.search(r"^0\.1\.0 +(\w+)", (here / "tests/releases.txt").read_text(), re.M)[1]
-    run = output_of("git", "-C", here, "-c", "safe.directory=*", "cat-file", "-e", first + "^{commit}")
-    return run is not None and run.returncode == 0
+    rows = re.findall(r"^[ \t]*([\d.]+)[ \t]+(\w+)", (here / "tests/releases.txt").read_text(), re.M)
+    runs = {version: output_of("git", "-C", here, "-c", "safe.directory=*", "cat-file", "-e", commit + "^{commit}")
+            for version, commit in rows}
+    return {version for version, run in runs.items() if run is None or run.returncode != 0}
 
 
 def has_kubernetes_tool(name):
@@ -65,7 +66,7 @@ def has_kubernetes_tool(name):
 
 
 CONDITIONS = {
-    "if-no-first-release": lambda: not has_first_release(),
+    "if-no-first-release": lambda: "0.1.0" in missing_releases(),
     "if-no-clang-format-14": lambda: not has_clang_format_14(),
     "if-no-netns": lambda: not has_netns(),
     "if-no-netns-or-disks": lambda: not has_netns() or not has_test_disks(),
@@ -118,31 +119,35 @@ def read_runs(folder):
 
 
 def known_tests(folder):
-    names = set()
+    """Returns {test: its fixtures}. The fixture of a release is its version."""
+    tests = {}
     for path in folder.glob("*.tests.json"):
-        names |= {test["name"] for test in json.loads(path.read_text())["tests"]}
-    return names
+        for test in json.loads(path.read_text())["tests"]:
+            tests[test["name"]] = {fixture for item in test.get("properties", [])
+                                   if item["name"].startswith("FIXTURES_") for fixture in item["value"]}
+    return tests
 
 
-def check_skips(text, cases, known):
+def check_skips(text, cases, known, missing):
     try:
         expected, listed = expected_skips(text, known)
     except ValueError as error:
         return [str(error)]
+    expected |= {name for name, fixtures in known.items() if fixtures & missing}
     skipped = {name for _, name in cases["skipped"]}
     ran = {name for _, name in cases["passed"] + cases["failed"]}
     return ([f"{name} was skipped and is not in the list for this host" for name in sorted(skipped - expected)]
             + [f"{name} ran, but is listed as skipped on this host" for name in sorted(ran & expected)]
-            + [f"{name} is in the list and there is no such test" for name in sorted(listed - known)])
+            + [f"{name} is in the list and there is no such test" for name in sorted(listed - known.keys())])
 
 
-def summarise(skips_text, folder):
+def summarise(skips_text, folder, missing):
     cases = read_runs(folder)
     for run, name in cases["failed"]:
         print(f"failed: {name} ({run})")
     for run, name in cases["skipped"]:
         print(f"skipped: {name} ({run})")
-    wrong = check_skips(skips_text, cases, known_tests(folder)) if any(cases.values()) else ["no test ran"]
+    wrong = check_skips(skips_text, cases, known_tests(folder), missing) if any(cases.values()) else ["no test ran"]
     for line in wrong:
         print(f"skips: {line}")
     print(", ".join(f"{len(cases[kind])} {kind}" for kind in ("passed", "failed", "skipped")), flush=True)
@@ -166,16 +171,20 @@ def self_test():
         ("a listed test that is gone", "run", "", "c if-not-root  # why", 1),
         ("a skip without a reason", "notrun", SKIP, "b", 1),
         ("an unknown condition", "notrun", SKIP, "b if-rain  # why", 1),
+        ("a skip in a clone without its release", "notrun", SKIP, "", 0, "0.2.0"),
+        ("a skip in a clone without another release", "notrun", SKIP, "", 1, "0.1.0"),
+        ("a run in a clone without another release", "run", "", "", 0, "0.1.0"),
     ]
     wrong = 0
-    for name, ran, inside, skips, wanted in cases:
+    tests = [{"name": "a"}, {"name": "b", "properties": [{"name": "FIXTURES_REQUIRED", "value": ["0.2.0"]}]}]
+    for name, ran, inside, skips, wanted, *missing in cases:
         with tempfile.TemporaryDirectory() as place:
             folder = pathlib.Path(place)
             (folder / "x.junit.xml").write_text(SELF % (ran, inside))
-            (folder / "x.tests.json").write_text(json.dumps({"tests": [{"name": "a"}, {"name": "b"}]}))
+            (folder / "x.tests.json").write_text(json.dumps({"tests": tests}))
             said = io.StringIO()
             with contextlib.redirect_stdout(said):
-                status = summarise(skips, folder)
+                status = summarise(skips, folder, set(missing))
             if status != wanted:
                 print(f"self-test '{name}': wanted exit {wanted}, it said:\n{said.getvalue()}")
                 wrong += 1
@@ -186,4 +195,4 @@ def self_test():
 if __name__ == "__main__":
     if sys.argv[1:] == ["--self-test"]:
         sys.exit(self_test())
-    sys.exit(summarise(pathlib.Path(sys.argv[1]).read_text(), pathlib.Path(sys.argv[2])))
+    sys.exit(summarise(pathlib.Path(sys.argv[1]).read_text(), pathlib.Path(sys.argv[2]), missing_releases()))

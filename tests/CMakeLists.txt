@@ -8,9 +8,10 @@ set(CB_PYTHON env CBTEST_PYTHON=${CB_PYTHON3} ${CB_TESTS_DIR}/run)
 
 # The versions of releases.txt, and their different feature levels.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
-file(STRINGS releases.txt cb_release_rows REGEX "^[0-9]")
-list(TRANSFORM cb_release_rows REPLACE " .*" "" OUTPUT_VARIABLE CB_RELEASES)
-list(TRANSFORM cb_release_rows REPLACE ".* " "" OUTPUT_VARIABLE CB_RELEASED_LEVELS)
+file(STRINGS releases.txt cb_release_rows REGEX "^[ \t]*[0-9]")
+list(TRANSFORM cb_release_rows STRIP)
+list(TRANSFORM cb_release_rows REPLACE "[ \t].*" "" OUTPUT_VARIABLE CB_RELEASES)
+list(TRANSFORM cb_release_rows REPLACE ".*[ \t]" "" OUTPUT_VARIABLE CB_RELEASED_LEVELS)
 list(REMOVE_DUPLICATES CB_RELEASED_LEVELS)
 list(GET CB_RELEASES -1 CB_LAST_RELEASE)
 

@@ -22,12 +22,21 @@ def functions_of(script):
     return set(marks.listed(tree)) & {node.name for node in tree.body if isinstance(node, ast.FunctionDef)}
 
 
+def is_test(script):
+    """Also true of a script that computes its list of functions."""
+    text = script.read_text()
+    return '__name__ == "__main__"' in text and bool(marks.listed(ast.parse(text)))
+
+
 def main(build):
     listing = subprocess.check_output(
         ["ctest", "--test-dir", f"{build}/tests/system", "-C", "long", "--show-only=json-v1"])
     commands = [set(test["command"]) for test in json.loads(listing)["tests"]]
     findings = []
     for script in sorted(set(SYSTEM.glob("*/*.py")) - BY_HAND):
+        if is_test(script) and not any(str(script) in words for words in commands):
+            findings.append(f"{script}: no test in its CMakeLists.txt runs it")
+            continue
         left = functions = functions_of(script)
         for words in commands:
             if str(script) in words:

@@ -19,7 +19,8 @@ endfunction()
 
 # cb_system_test(NAME LABEL [SCRIPT FILE] [TIMEOUT SECONDS] [LONG_TIMEOUT SECONDS] [ALONE] [FROM VERSION] [ARGS ...])
 # runs NAME.py of the calling folder as the test FOLDER_NAME. Functions whose marks give them a slower label become
-# the tests FOLDER_NAME_e2e and FOLDER_NAME_long, or FOLDER_NAME_old if they are long and need a release.
+# the tests FOLDER_NAME_e2e and FOLDER_NAME_long. Those that need a release become FOLDER_NAME_last or, if they are
+# long, FOLDER_NAME_old, so that a clone without that release still runs the others.
 #   SCRIPT        runs FILE instead, for a further run with other ARGS. Only a long one may name functions of a marked script
 #   LONG_TIMEOUT  the timeout of FOLDER_NAME_long and FOLDER_NAME_old
 #   ALONE         the test judges timing or needs both cores, so no other test runs beside it
@@ -47,24 +48,28 @@ function(cb_system_test name label)
   foreach(function IN LISTS ${script}/marked)
     set(releases ${${script}/${function}})
     list(POP_FRONT releases part)
-    if(part STREQUAL label OR label STREQUAL "long")
+    if(label STREQUAL "long" OR (part STREQUAL label AND NOT releases))
       set(part own)
     elseif(part STREQUAL "long" AND releases)
       set(part old)
+    elseif(releases)
+      set(part last)
     endif()
     list(APPEND ${part}_functions ${function})
     list(APPEND ${part}_releases ${releases})
   endforeach()
 
   if(own_functions OR ${script}/has_unmarked)
-    set(without ${e2e_functions} ${long_functions} ${old_functions})
+    set(without ${e2e_functions} ${last_functions} ${long_functions} ${old_functions})
     list(TRANSFORM without PREPEND --without=)
     list(APPEND own_releases ${A_FROM})
     cb_system_part(${feature}_${name} ${label} ${A_TIMEOUT} "${own_releases}" ${without})
   endif()
-  if(e2e_functions)
-    cb_system_part(${feature}_${name}_e2e e2e ${A_TIMEOUT} "${e2e_releases}" ${e2e_functions})
-  endif()
+  foreach(part e2e last)
+    if(${part}_functions)
+      cb_system_part(${feature}_${name}_${part} e2e ${A_TIMEOUT} "${${part}_releases}" ${${part}_functions})
+    endif()
+  endforeach()
   foreach(part long old)
     if(${part}_functions)
       cb_system_part(${feature}_${name}_${part} long ${A_LONG_TIMEOUT} "${${part}_releases}" ${${part}_functions})

@@ -62,15 +62,16 @@ def marked(module: ast.Module) -> dict[str, Marks]:
 def listed(module: ast.Module) -> list[str]:
     """Returns the source text of each test that the script passes to testing.main or lab.main."""
     lists = [node.args[0] for node in ast.walk(module)
-             if isinstance(node, ast.Call) and ast.unparse(node.func) in ("testing.main", "lab.main")]
+             if isinstance(node, ast.Call) and node.args and ast.unparse(node.func) in ("testing.main", "lab.main")]
     return [ast.unparse(item) for tests in lists for item in getattr(tests, "elts", [tests])]
 
 
 def as_cmake(script: pathlib.Path) -> Iterator[str]:
     module = ast.parse(script.read_text())
-    functions = marked(module)
+    functions, tests = marked(module), listed(module)
     yield f'set("{script}/marked" {" ".join(functions)})'
-    yield f'set("{script}/has_unmarked" {not functions or not functions.keys() >= set(listed(module))})'
+    # A script that starts its tests in another way has no list, and may have any functions.
+    yield f'set("{script}/has_unmarked" {not tests or not functions.keys() >= set(tests)})'
     for name, marks in functions.items():
         yield f'set("{script}/{name}" {marks.label} {" ".join(marks.versions)})'
 

@@ -209,7 +209,8 @@ def upgrade(options):
 
 
 if __name__ == "__main__":
-    releases.skip_without("0.1.0")
     parser = testing.parser(__doc__)
     parser.add_argument("--release", choices=REFUSAL_STATUS, default="0.1.0", help="the version to upgrade from")
-    testing.main([upgrade], testing.parse(parser))
+    chosen = testing.parse(parser)
+    releases.skip_without(chosen.release)
+    testing.main([upgrade], chosen)

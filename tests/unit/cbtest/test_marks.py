@@ -1,5 +1,6 @@
 """The marks of a script's functions decide which tests CMake registers, with which labels and releases."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -30,23 +31,32 @@ def script(**marks):
     return f'OLD = "1.0.0", releases.LAST\n{functions}testing.main([{", ".join(marks)}])\n'
 
 
-def registered(label, text, table=TABLE):
-    """Returns {test: (label, arguments, releases)} for the script f/s.py, or None if CMake refuses it."""
+@contextlib.contextmanager
+def configured(label, text, table):
+    """Yields the build folder of a project with the script f/s.py, or None if CMake refuses it."""
     with tempfile.TemporaryDirectory() as folder:
         root = pathlib.Path(folder)
         files = {"CMakeLists.txt": PROJECT, "tests/releases.txt": table, "tests/system/f/s.py": text,
                  "tests/system/f/CMakeLists.txt": f"cb_system_test(s {label})\n",
-                 **{f"tests/{name}/CMakeLists.txt": "" for name in "support history fuzz model sim lint".split()}}
+                 **{f"tests/{name}/CMakeLists.txt": "" for name in "support history fuzz model lint".split()},
+                 "tests/sim/CMakeLists.txt": 'file(WRITE ${CMAKE_BINARY_DIR}/levels "${CB_RELEASED_LEVELS}")'}
         for name, content in files.items():
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(content)
         shutil.copytree(ROOT / "tests/support/cbtest", root / "tests/support/cbtest")
         for name in "tests/run", "tests/CMakeLists.txt", "tests/system/CMakeLists.txt":
             shutil.copy(ROOT / name, root / name)
-        if subprocess.run(["cmake", "-G", "Ninja", "-S", root, "-B", root / "build", f"-DCB_PYTHON3={sys.executable}"],
-                          capture_output=True, check=False).returncode:
+        done = subprocess.run(["cmake", "-G", "Ninja", "-S", root, "-B", root / "build",
+                               f"-DCB_PYTHON3={sys.executable}"], capture_output=True, check=False)
+        yield None if done.returncode else root / "build"
+
+
+def registered(label, text, table=TABLE):
+    """Returns {test: (label, arguments, releases)} for the script f/s.py, or None if CMake refuses it."""
+    with configured(label, text, table) as build:
+        if build is None:
             return None
-        listing = subprocess.check_output(["ctest", "--test-dir", root / "build", "--show-only=json-v1", "-R", "^f_",
+        listing = subprocess.check_output(["ctest", "--test-dir", build, "--show-only=json-v1", "-R", "^f_",
                                            "-FA", ".*"])
     found = {}
     for test in json.loads(listing)["tests"]:
@@ -63,7 +73,8 @@ class Registration(unittest.TestCase):
     def test_each_function_runs_once_under_its_label(self):
         self.assertEqual(registered("short", self.MIXED), {
             "f_s": ("short", [f"--without={name}" for name in "becd"], []),
-            "f_s_e2e": ("e2e", ["b", "e"], ["1.1.0"]),
+            "f_s_e2e": ("e2e", ["b"], []),
+            "f_s_last": ("e2e", ["e"], ["1.1.0"]),
             "f_s_long": ("long", ["c"], []),
             "f_s_old": ("long", ["d"], ["1.0.0", "1.1.0"])})
 
@@ -73,9 +84,18 @@ class Registration(unittest.TestCase):
     def test_a_new_row_moves_a_fixed_version_out_of_ci(self):
         fixed, last = script(a='@releases.needs("1.1.0")'), script(a="@releases.needs(releases.LAST)")
         longer = TABLE + "1.2.0 ccccccc 2\n"
-        self.assertEqual(registered("e2e", fixed), {"f_s": ("e2e", [], ["1.1.0"])})
+        self.assertEqual(registered("e2e", fixed), {"f_s_last": ("e2e", ["a"], ["1.1.0"])})
         self.assertEqual(registered("e2e", fixed, longer), {"f_s_old": ("long", ["a"], ["1.1.0"])})
-        self.assertEqual(registered("e2e", last, longer), {"f_s": ("e2e", [], ["1.2.0"])})
+        self.assertEqual(registered("e2e", last, longer), {"f_s_last": ("e2e", ["a"], ["1.2.0"])})
+
+    def test_a_function_without_a_mark_runs_however_the_script_starts_it(self):
+        for call in "main", "rig.run":
+            text = script(a="", b="@testing.long").replace("testing.main", call)
+            self.assertEqual(registered("e2e", text)["f_s"], ("e2e", ["--without=b"], []))
+
+    def test_white_space_in_the_table_loses_no_feature_level(self):
+        with configured("e2e", script(a='@releases.needs("1.2.0")'), TABLE + " 1.2.0\tccccccc\t10 \n") as build:
+            self.assertEqual((build / "levels").read_text(), "1;10")
 
     def test_an_unknown_version_is_refused(self):
         self.assertIsNone(registered("e2e", script(a='@releases.needs("1.0")')))
