@@ -276,6 +276,12 @@ static bool is_waiting(const struct model *m, const struct model_job *j)
     return j->state == CB_STATE_READY || j->state == CB_STATE_DELAYED;
 }
 
+static bool awaits_worker(const struct model *m, const struct model_job *j)
+{
+    (void)m;
+    return j->awaits_worker && j->state == CB_STATE_DELAYED;
+}
+
 /* Applications expect each job in the tube of its put. */
 static void add_moves(struct call *c)
 {
@@ -284,7 +290,8 @@ static void add_moves(struct call *c)
     uint32_t flags = CB_SEEN_RESERVES | (uint32_t)sim_between(s, 0, 3) * CB_MOVE_PRIORITY;
     uint64_t due_ns = m->now + sim_between(s, 0, SECONDS(2));
     uint16_t to = (uint16_t)sim_between(s, 0, s->options.has_apps ? 0 : MOVE_TUBES);
-    for (uint64_t n = sim_between(s, 1, CALL_MAX); n > 0; n--) {
+    add_job(c, lockstep_pick_job(&s->rng, m, awaits_worker)); /* that wait is rare and short */
+    for (uint64_t n = sim_between(s, 0, CALL_MAX - 1); n > 0; n--) {
         add_job(c, lockstep_pick_job(&s->rng, m, sim_one_in(s, 2) ? has_key : is_waiting));
     }
     for (struct change *change = c->changes; change < c->changes + c->n; change++) {

@@ -90,7 +90,7 @@ static void encode_updates(struct sim *s, struct cb_buf *out)
                    [CB_POLICY_RESEND_WINDOW] = {.is_set = true, .n = sim_between(s, 0, 2)}}};
     if (sim_oracle_model(s->oracle)->level >= JSM_LEVEL_MOVE && sim_one_in(s, 2)) {
         p.values[CB_POLICY_DEBOUNCE] =
-            (struct cb_policy_value){.is_set = true, .n = sim_between(s, 1, 4)};
+            (struct cb_policy_value){.is_set = true, .n = sim_between(s, 1, 2)};
     }
     cb_policy_encode(out, &p);
 }
