@@ -1,4 +1,4 @@
-"""Measures `move --to` against a redrive of as many jobs, and the puts to another tube beside it. Wants an idle machine.
+"""Measures `move --to` against a redrive of as many jobs, and the puts beside it. Wants an idle machine.
 
 Then it interrupts a move, and runs it twice at once for the rest.
 """

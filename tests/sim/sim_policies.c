@@ -91,6 +91,8 @@ static void encode_updates(struct sim *s, struct cb_buf *out)
     if (sim_oracle_model(s->oracle)->level >= JSM_LEVEL_MOVE && sim_one_in(s, 2)) {
         p.values[CB_POLICY_DEBOUNCE] =
             (struct cb_policy_value){.is_set = true, .n = sim_between(s, 1, 2)};
+        /* A key then occurs in two groups, and its job gets a new id. */
+        p.values[CB_POLICY_UNIQUE].text = cb_span_str(s->options.seed % 4 == 0 ? "a.b" : "");
     }
     cb_policy_encode(out, &p);
 }
@@ -270,6 +272,13 @@ void sim_policies_start(struct sim *s)
     }
 }
 
+static bool debounces(const struct sim *s)
+{
+    const struct cb_policy *wide =
+        cb_policies_find(&sim_oracle_model(s->oracle)->policies, cb_span_str("*"));
+    return wide != NULL && wide->values[CB_POLICY_DEBOUNCE].n > 0 && !s->faults_are_over;
+}
+
 void sim_policies_rewrite(struct sim *s, struct wire_to_node *m)
 {
     static struct cb_buf bodies[BODIES];
@@ -277,6 +286,9 @@ void sim_policies_rewrite(struct sim *s, struct wire_to_node *m)
         struct cb_command *q = &m->requests[i].command;
         if (q->op == CB_OP_RELEASE && has_groups(s) && !s->faults_are_over) {
             q->delay = (uint32_t)sim_between(s, 0, 3);
+        }
+        if (cb_op_is_put(q->op) && debounces(s) && !sim_one_in(s, 8)) {
+            q->delay = (uint32_t)sim_between(s, 1, 3);
         }
         if (cb_op_is_put(q->op) && has_groups(s) && !sim_one_in(s, 3)) {
             q->body = cb_span_str(sc_grouped_bodies[sim_between(s, 0, SC_GROUPED_BODIES - 1)]);

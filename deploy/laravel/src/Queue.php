@@ -72,12 +72,15 @@ final class Queue extends BeanstalkdQueue
      * Gives a waiting job a new delay or priority, without using a try. `$id` is what later() or push() has returned.
      * Returns false if the job is running, has failed or is gone.
      */
-    public function move(int|string $id, DateTimeInterface|DateInterval|int|null $delay = null, ?int $priority = null): bool
-    {
+    public function move(
+        int|string $id,
+        DateTimeInterface|DateInterval|int|null $delay = null,
+        ?int $priority = null,
+    ): bool {
         $seconds = $delay === null ? '-' : max(0, (int) $this->secondsUntil($delay));
         $reply = $this->client->request(sprintf('coolbeans-move %d %s %s', $id, $priority ?? '-', $seconds));
         if (in_array($reply->word, ['INTERNAL_ERROR', 'UNKNOWN_COMMAND'], true)) {
-            throw new RuntimeException("{$reply->refusal()->getMessage()} A move needs 0.9.0 on the proxy and every node.");
+            throw new RuntimeException("{$reply->refusal()->getMessage()} A move needs 0.9.0 on all servers.");
         }
 
         return $reply->expect('MOVED', 'NOT_FOUND')->word === 'MOVED';

@@ -37,7 +37,7 @@ def in_another_time_zone(options):
     with Cluster(options, "move-button", nodes=1) as c, c.client() as client, Browser() as page:
         def seen():
             stats = client.stats_job(job)
-            check(abs(time.time() + stats["time-left"] - due.timestamp()) < 10, f"the job is due at another time: {stats}")
+            check(abs(time.time() + stats["time-left"] - due.timestamp()) < 10, f"another due time: {stats}")
             return [stats[key] for key in ("tube", "pri", "reserves")]
 
         c.tool("policy", "set", "*", "keep=1h", c.via_nodes)
