@@ -402,6 +402,42 @@ tests:
           - exp_labels: { severity: warning, job: c, reason: no_workers }
             exp_annotations: { summary: "One of the smaller tubes has had no workers for 15 minutes", description: *stuck, runbook: *waits }
 
+  - name: max-wait replaces the alerts on age and size, and dead letters count only under their origin
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="nightly",state="ready"}', values: '500x60' }
+      - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="nightly"}', values: '0x60' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="nightly"}', values: '9000x60' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n1",tube="nightly"}', values: '9000x60' }
+      - { series: 'coolbeans_tube_max_wait_seconds{job="c",instance="n1",tube="nightly"}', values: '90000x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="dead",state="ready"}', values: '500x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="dead",state="buried"}', values: '0x60' }
+      - { series: 'coolbeans_tube_jobs_failed{job="c",instance="n1",tube="dead"}', values: '500x60' }
+      - { series: 'coolbeans_tube_own_jobs_failed{job="c",instance="n1",tube="dead"}', values: '0x60' }
+      - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="dead"}', values: '0x60' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="dead"}', values: '9000x60' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n1",tube="dead"}', values: '0x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mixed",state="ready"}', values: '500x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mixed",state="buried"}', values: '0x60' }
+      - { series: 'coolbeans_tube_jobs_failed{job="c",instance="n1",tube="mixed"}', values: '9x60' }
+      - { series: 'coolbeans_tube_own_jobs_failed{job="c",instance="n1",tube="mixed"}', values: '0x60' }
+      - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="mixed"}', values: '0x60' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mixed"}', values: '9000x60' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n1",tube="mixed"}', values: '1000x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mail",state="buried"}', values: '0x60' }
+      - { series: 'coolbeans_tube_own_jobs_failed{job="c",instance="n1",tube="mail"}', values: '509x60' }
+      - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="urgent",reason="late"}', values: '1x60' }
+      - { series: 'coolbeans_tube_stuck{job="c",instance="n1",tube="urgent"}', values: '1x60' }
+    promql_expr_test:
+      - expr: count by (alertname, tube) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansJobsBuried",tube="mail"}', value: 1 }
+          - { labels: '{alertname="CoolbeansJobsLate",tube="urgent"}', value: 1 }
+          - { labels: '{alertname="CoolbeansJobTooOld",tube="mixed"}', value: 1 }
+          - { labels: '{alertname="CoolbeansTubeNeverEmpty",tube="mixed"}', value: 1 }
+
   - name: only lasting expiry fires an alert
     interval: 30s
     input_series:

@@ -15,14 +15,29 @@ groups:
         expr: >-
           max by (job, tube) ((coolbeans_tube_jobs{state="buried"} or coolbeans_other_tubes_jobs{state="buried"})
           and on (job, instance) coolbeans_serving == 1)
+      # This counts a dead letter under the tube that it came from. Nodes up to 0.8.0 report only buried jobs that way.
+      - record: tube:coolbeans:failed_jobs
+        expr: >-
+          max by (job, tube) ((coolbeans_tube_own_jobs_failed or coolbeans_other_tubes_own_jobs_failed)
+          and on (job, instance) coolbeans_serving == 1) or tube:coolbeans:buried_jobs
+      - record: tube:coolbeans:dead_letters
+        expr: >-
+          max by (job, tube) ((coolbeans_tube_jobs_failed - ignoring (state) coolbeans_tube_jobs{state="buried"})
+          and on (job, instance) coolbeans_serving == 1) > 0
+      - record: tube:coolbeans:max_wait_seconds
+        expr: max by (job, tube) (coolbeans_tube_max_wait_seconds and on (job, instance) coolbeans_serving == 1)
       - record: tube:coolbeans:ready_jobs
         expr: >-
           max by (job, tube) (coolbeans_tube_jobs{state="ready"} and on (job, instance, tube) coolbeans_tube_waiting == 0
           and on (job, instance) coolbeans_serving == 1)
+      - record: tube:coolbeans:waiting_jobs
+        expr: (tube:coolbeans:ready_jobs - tube:coolbeans:dead_letters) or tube:coolbeans:ready_jobs
+      # The age includes dead letters, so this takes the longest wait of a tube that has some.
       - record: tube:coolbeans:job_age_seconds
         expr: >-
           max by (job, tube) ((coolbeans_tube_oldest_ready_job_age_seconds or coolbeans_other_tubes_oldest_ready_job_age_seconds)
-          and on (job, instance) coolbeans_serving == 1)
+          and on (job, instance) coolbeans_serving == 1) unless tube:coolbeans:dead_letters
+          or max by (job, tube) (coolbeans_tube_longest_wait_seconds and on (job, instance) coolbeans_serving == 1)
       - record: tube:coolbeans:group_blocked_seconds
         expr: >-
           max by (job, tube) ((coolbeans_tube_group_blocked_seconds or coolbeans_other_tubes_group_blocked_seconds)
@@ -119,28 +134,32 @@ groups:
           description: "The node has just restarted, or its disk or network is too slow."
           runbook: operations/troubleshooting.md#a-member-is-unhealthy
       - alert: CoolbeansJobsBuried
-        expr: last_over_time(tube:coolbeans:buried_jobs[2m]) > 0
+        expr: last_over_time(tube:coolbeans:failed_jobs[2m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} buried jobs in {{ or $labels.tube `the smaller tubes` }}"
-          description: "Workers gave up on them, or they reached max-attempts. Fix the cause, then run 'coolbeans redrive'."
+          summary: "{{ $value }} buried jobs or dead letters of {{ or $labels.tube `the smaller tubes` }}"
+          description: "Workers gave up on them, or they reached max-attempts or expired. Fix the cause, then run 'coolbeans redrive'."
           runbook: operations/troubleshooting.md#buried-jobs
       - alert: CoolbeansTubeNeverEmpty
-        expr: last_over_time(tube:coolbeans:ready_jobs[2m]) > 100 unless last_over_time(tube:coolbeans:throttled[5m])
+        expr: >-
+          last_over_time(tube:coolbeans:waiting_jobs[2m]) > 100
+          unless last_over_time(tube:coolbeans:throttled[5m]) unless last_over_time(tube:coolbeans:max_wait_seconds[2m])
         for: 30m
         labels: { severity: warning }
         annotations:
           summary: "The tube {{ $labels.tube }} has had more than 100 ready jobs for half an hour"
-          description: "The tube has too few workers, or none."
+          description: "The tube has too few workers, or none. If that is normal, set max-wait."
           runbook: operations/troubleshooting.md#jobs-wait
       - alert: CoolbeansJobTooOld
-        expr: last_over_time(tube:coolbeans:job_age_seconds[2m]) > 900 unless last_over_time(tube:coolbeans:throttled[5m])
+        expr: >-
+          last_over_time(tube:coolbeans:job_age_seconds[2m]) > 900
+          unless last_over_time(tube:coolbeans:throttled[5m]) unless last_over_time(tube:coolbeans:max_wait_seconds[2m])
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "A ready job in {{ or $labels.tube `one of the smaller tubes` }} is {{ $value | humanizeDuration }} old"
-          description: "Its tube is paused or has too few workers, or more urgent jobs keep overtaking it, or its group is blocked: check 'coolbeans tubes'."
+          description: "Its tube is paused or has too few workers, or more urgent jobs keep overtaking it, or its group is blocked: check 'coolbeans tubes'. If that is normal, set max-wait."
           runbook: operations/troubleshooting.md#jobs-wait
       # The nodes decide these as 'coolbeans doctor --tubes' does, and have already waited where that is needed.
       - alert: CoolbeansTubeStuck
@@ -157,6 +176,13 @@ groups:
             {{- else if eq $labels.reason `no_workers` }}has had no workers for 15 minutes
             {{- else if eq $labels.reason `stopped` }}has work, but has finished no job for 15 minutes
             {{- else }}is full or looping, or its work has stopped{{ end }}
+          description: "'coolbeans doctor --tubes' shows the cause and the next step."
+          runbook: operations/troubleshooting.md#jobs-wait
+      - alert: CoolbeansJobsLate
+        expr: last_over_time(tube:coolbeans:warning{reason="late"}[2m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs of {{ or $labels.tube `one of the smaller tubes` }} wait longer than its max-wait"
           description: "'coolbeans doctor --tubes' shows the cause and the next step."
           runbook: operations/troubleshooting.md#jobs-wait
       - alert: CoolbeansJobsFailed

@@ -26,6 +26,7 @@ POLICIES = {
     "policies on other tubes": ([*(f"other{i}*" for i in range(10)), f"{TUBE}-other"], EVERY_KEY),
     "resend-window": ([TUBE], ["resend-window=5m"]),
     "keep": ([TUBE], ["keep=24h"]),
+    "max-wait": ([TUBE], ["max-wait=1m"]),
     "every key": ([TUBE], EVERY_KEY),
 }
 COLUMNS = ["jobs/s", "put p99 ms", "delete p99 ms", "CPU us"]

@@ -20,7 +20,7 @@ const char *const symptom_names[SYMPTOM_END] = {
 
 const char *const alarm_names[ALARM_END] = {
     [ALARM_FULL] = "full",       [ALARM_LOOPING] = "looping", [ALARM_NO_WORKERS] = "no_workers",
-    [ALARM_STOPPED] = "stopped", [ALARM_FAILED] = "failed",
+    [ALARM_STOPPED] = "stopped", [ALARM_LATE] = "late",       [ALARM_FAILED] = "failed",
 };
 
 /* ---- figures ---- */
@@ -69,6 +69,11 @@ uint64_t diagnosis_drain_ms(const struct wire_tube_row *t)
 uint64_t diagnosis_finished(const struct wire_tube_row *t)
 {
     return cb_excess(t->flow.runs, (uint64_t)t->flow.failures + t->progress.postponed);
+}
+
+bool diagnosis_has_overdue_run(const struct wire_tube_row *t)
+{
+    return has_progress(t) && t->flow.suspect.running_ms > t->progress.run_limit_ms;
 }
 
 /* A watcher may be busy in another tube. Producers watch `default` too, so that tells nothing. */
@@ -192,15 +197,27 @@ static unsigned bit_if(bool holds, unsigned place)
     return (unsigned)holds << place;
 }
 
+/* The user's limit replaces all guesses. `expire` can keep every job below it while none runs. */
+static unsigned waiting_symptoms(const struct wire_tube_row *t)
+{
+    if (t->max_wait_ms == 0) {
+        bool is_open = t->pause_left_ms == 0;
+        return bit_if(is_open && is_stalled(t), SYMPTOM_STALLED) |
+               bit_if(is_open && is_behind(t), SYMPTOM_BEHIND);
+    }
+    bool is_quiet = t->flow.quiet_ms == 0 || t->flow.quiet_ms > t->max_wait_ms;
+    return bit_if(diagnosis_is_late(t), is_quiet ? SYMPTOM_STALLED : SYMPTOM_BEHIND) |
+           bit_if(is_expiring(t) && t->progress.stopped_ms > t->max_wait_ms, SYMPTOM_STALLED);
+}
+
 static unsigned symptoms_of(const struct wire_tube_row *t)
 {
-    unsigned always = bit_if(t->flow.is_full, SYMPTOM_FULL) |
+    unsigned always = waiting_symptoms(t) | bit_if(t->flow.is_full, SYMPTOM_FULL) |
                       bit_if(t->progress.unusual_failures > 0, SYMPTOM_FAILED);
     if (t->pause_left_ms > 0) {
         return always;
     }
-    return always | bit_if(is_stalled(t), SYMPTOM_STALLED) |
-           bit_if(is_failing(t), SYMPTOM_FAILING) | bit_if(is_behind(t), SYMPTOM_BEHIND) |
+    return always | bit_if(is_failing(t), SYMPTOM_FAILING) |
            bit_if(is_expiring(t), SYMPTOM_EXPIRING) |
            bit_if(t->flow.suspect.role == WIRE_SUSPECT_LOOPS, SYMPTOM_LOOPING) |
            bit_if(judge_blocker(t) == CONCERN_TROUBLE, SYMPTOM_BLOCKED);
@@ -218,13 +235,25 @@ static enum concern trouble_if(bool holds, enum concern otherwise)
     return holds ? CONCERN_TROUBLE : otherwise;
 }
 
+static enum concern notice_if(bool holds)
+{
+    return holds ? CONCERN_NOTICE : CONCERN_NORMAL;
+}
+
+static bool is_too_slow(const struct diagnosis *d)
+{
+    return diagnosis_has(d, SYMPTOM_STALLED) || diagnosis_has(d, SYMPTOM_BEHIND);
+}
+
 /* The first rule that matches applies. One that cannot explain a symptom gives way. */
 static struct cause explain_waiting(const struct wire_tube_row *t, const struct diagnosis *d)
 {
     const struct wire_tube_flow *f = &t->flow;
     bool is_old = has_work(t) && t->oldest_ready_ms >= POLL_MS;
-    bool is_slow = diagnosis_has(d, SYMPTOM_STALLED) || diagnosis_has(d, SYMPTOM_BEHIND);
-    enum concern by_age = is_old ? CONCERN_NOTICE : CONCERN_NORMAL;
+    bool is_slow = is_too_slow(d);
+    bool is_guessed = t->max_wait_ms == 0; /* otherwise a wait is either normal or trouble */
+    enum concern by_age = trouble_if(is_slow, notice_if(is_guessed && is_old));
+    bool is_limited = has_work(t) && (t->throttle != 0 || (f->recent_throttle != 0 && is_old));
     enum concern blocker = judge_blocker(t);
     if (t->pause_left_ms > 0) {
         return (struct cause){TUBE_PAUSED, CONCERN_NOTICE};
@@ -233,16 +262,19 @@ static struct cause explain_waiting(const struct wire_tube_row *t, const struct 
         return (struct cause){TUBE_LOOPING, CONCERN_TROUBLE};
     }
     if (lacks_workers(t)) {
-        return (struct cause){TUBE_NO_WORKERS, trouble_if(is_slow, CONCERN_NOTICE)};
+        return (struct cause){TUBE_NO_WORKERS, trouble_if(is_slow, notice_if(is_guessed))};
     }
     if (blocker == CONCERN_TROUBLE) {
         return (struct cause){TUBE_BLOCKED, blocker};
     }
+    if (diagnosis_has_overdue_run(t)) {
+        return (struct cause){TUBE_HELD, trouble_if(is_slow, CONCERN_NOTICE)};
+    }
     if (t->reserved > 0 && f->quiet_ms >= MINUTE_MS) {
-        return (struct cause){TUBE_HELD, trouble_if(is_slow, by_age)};
+        return (struct cause){TUBE_HELD, by_age};
     }
     if (is_slow) {
-        return (struct cause){TUBE_BEHIND, CONCERN_TROUBLE};
+        return (struct cause){is_limited && !is_guessed ? TUBE_LIMITED : TUBE_BEHIND, by_age};
     }
     if (blocker == CONCERN_NOTICE) {
         return (struct cause){TUBE_BLOCKED, blocker};
@@ -250,10 +282,10 @@ static struct cause explain_waiting(const struct wire_tube_row *t, const struct 
     if (t->groups.closed > 0 && (t->throttle == 0 || t->throttle == WIRE_THROTTLE_GROUP)) {
         return (struct cause){TUBE_GROUPS_CLOSED, t->groups.paused > 0 ? CONCERN_NOTICE : by_age};
     }
-    if (has_work(t) && (t->throttle != 0 || (f->recent_throttle != 0 && is_old))) {
+    if (is_limited) {
         return (struct cause){TUBE_LIMITED, by_age};
     }
-    if (is_old && t->open_ms >= MINUTE_MS) {
+    if (is_guessed && is_old && t->open_ms >= MINUTE_MS) {
         return (struct cause){TUBE_BEHIND, CONCERN_NOTICE};
     }
     return (struct cause){TUBE_OK, CONCERN_NORMAL};
@@ -278,27 +310,37 @@ static struct cause explain_runs(const struct wire_tube_row *t)
 
 /* ---- the result ---- */
 
-/* Returns true if the tube has been stalled, behind or failing for long, and finished no job. Its
- * workers may be busy with another tube's batch for hours, so that is no reason for an alarm. */
+/* Returns true if the tube has been stalled or behind for long, and finished no job. Its workers
+ * may be busy with another tube's batch for hours, so that is no reason for an alarm. */
 static bool has_stopped(const struct wire_tube_row *t, const struct diagnosis *d)
 {
     const struct wire_tube_progress *p = &t->progress;
     bool stays_behind = diagnosis_has(d, SYMPTOM_BEHIND) && t->open_ms >= DIAGNOSIS_LONG_WAIT_MS &&
                         !p->is_worker_elsewhere && p->unfinished_ms >= DIAGNOSIS_LONG_WAIT_MS &&
                         (p->growing_ms >= DIAGNOSIS_LONG_WAIT_MS || t->flow.runs >= MANY_JOBS);
-    uint64_t failing_ms = p->first_failures > 0 ? p->unfinished_ms : p->failing_ms;
     return stays_behind ||
-           (diagnosis_has(d, SYMPTOM_STALLED) && overdue_ms(t) >= DIAGNOSIS_LONG_WAIT_MS) ||
-           (diagnosis_has(d, SYMPTOM_FAILING) && failing_ms >= DIAGNOSIS_LONG_WAIT_MS);
+           (diagnosis_has(d, SYMPTOM_STALLED) && overdue_ms(t) >= DIAGNOSIS_LONG_WAIT_MS);
+}
+
+static unsigned waiting_alarms(const struct wire_tube_row *t, const struct diagnosis *d)
+{
+    if (t->max_wait_ms != 0) {
+        return bit_if(is_too_slow(d), ALARM_LATE);
+    }
+    if (d->wait == TUBE_NO_WORKERS && diagnosis_idle_ms(t) >= DIAGNOSIS_LONG_WAIT_MS) {
+        return 1U << ALARM_NO_WORKERS;
+    }
+    return bit_if(has_stopped(t, d), ALARM_STOPPED);
 }
 
 static unsigned alarms_of(const struct wire_tube_row *t, const struct diagnosis *d)
 {
-    bool is_deserted = d->wait == TUBE_NO_WORKERS && diagnosis_idle_ms(t) >= DIAGNOSIS_LONG_WAIT_MS;
-    return bit_if(diagnosis_has(d, SYMPTOM_FULL), ALARM_FULL) |
+    const struct wire_tube_progress *p = &t->progress;
+    uint64_t failing_ms = p->first_failures > 0 ? p->unfinished_ms : p->failing_ms;
+    return waiting_alarms(t, d) | bit_if(diagnosis_has(d, SYMPTOM_FULL), ALARM_FULL) |
            bit_if(diagnosis_has(d, SYMPTOM_LOOPING), ALARM_LOOPING) |
-           bit_if(is_deserted, ALARM_NO_WORKERS) |
-           bit_if(!is_deserted && has_stopped(t, d), ALARM_STOPPED) |
+           bit_if(diagnosis_has(d, SYMPTOM_FAILING) && failing_ms >= DIAGNOSIS_LONG_WAIT_MS,
+                  ALARM_STOPPED) |
            bit_if(diagnosis_has(d, SYMPTOM_FAILED), ALARM_FAILED);
 }
 

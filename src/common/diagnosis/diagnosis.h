@@ -57,6 +57,7 @@ enum alarm {
     ALARM_LOOPING,
     ALARM_NO_WORKERS,
     ALARM_STOPPED,
+    ALARM_LATE,
     ALARM_FAILED,
     ALARM_END
 };
@@ -81,6 +82,14 @@ static inline bool diagnosis_has(const struct diagnosis *d, enum symptom s)
     return (d->symptoms >> s & 1) != 0;
 }
 
+/* Returns true if a job has waited longer than the tube's `max-wait`. */
+static inline bool diagnosis_is_late(const struct wire_tube_row *t)
+{
+    return t->max_wait_ms != 0 && t->longest_wait_ms > t->max_wait_ms;
+}
+
+/* Returns true if the suspect's reservation is far longer than the tube's known runs. */
+bool diagnosis_has_overdue_run(const struct wire_tube_row *t);
 /* Returns how long a job has been available while no run began or ended. */
 uint64_t diagnosis_idle_ms(const struct wire_tube_row *t);
 /* Returns the age of the backlog's oldest job. The backlog leaves out closed groups. */

@@ -101,6 +101,8 @@ static const struct wire_field suspect_fields[] = {
     [6] = WIRE_SPAN(wire_tube_suspect, holder, CB_ADDRESS_MAX),
     [7] = WIRE_FIELD(wire_tube_suspect, blocked_ms),
     [8] = WIRE_FIELD(wire_tube_suspect, is_gated),
+    [9] = WIRE_SPAN(wire_tube_suspect, holder_host, CB_ADDRESS_MAX),
+    [10] = WIRE_FIELD(wire_tube_suspect, running_ms),
 };
 static const struct wire_table suspect = WIRE_TABLE(tube_suspect, suspect_fields, NULL);
 
@@ -155,6 +157,8 @@ static const struct wire_field tube_row_fields[] = {
     [21] = WIRE_FIELD(wire_tube_row, open_ms),
     [22] = WIRE_OPTIONAL(wire_tube_row, flow, flow),
     [23] = WIRE_OPTIONAL(wire_tube_row, progress, progress),
+    [24] = WIRE_FIELD(wire_tube_row, longest_wait_ms),
+    [25] = WIRE_FIELD(wire_tube_row, max_wait_ms),
 };
 static const struct wire_table tube_row = WIRE_TABLE(tube_row, tube_row_fields, check_tube_row);
 
@@ -206,6 +210,7 @@ static const struct wire_field job_row_fields[] = {
     [27] = WIRE_FIELD(wire_job_row, place),
     [28] = WIRE_FIELD(wire_job_row, revision),
     [29] = WIRE_FIELD(wire_job_row, edits),
+    [30] = WIRE_SPAN(wire_job_row, holder_host, CB_ADDRESS_MAX),
 };
 static const struct wire_table job_row = WIRE_TABLE(job_row, job_row_fields, check_job_row);
 

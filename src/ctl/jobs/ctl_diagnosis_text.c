@@ -72,6 +72,12 @@ static void describe_stall(struct cb_buf *out, const struct wire_tube_row *t)
     cb_buf_append_str(out, ".");
 }
 
+static void describe_lateness(struct cb_buf *out, const struct wire_tube_row *t)
+{
+    cb_buf_printf(out, " A job has waited for %s, and max-wait is %s.",
+                  ctl_text_time(t->longest_wait_ms).text, ctl_text_time(t->max_wait_ms).text);
+}
+
 static void describe_failing(struct cb_buf *out, const struct wire_tube_row *t)
 {
     bool is_looping = t->flow.suspect.role == WIRE_SUSPECT_LOOPS; /* that sentence has the cause */
@@ -149,11 +155,14 @@ static const char *backlog_cause(const struct wire_tube_row *t)
 static void describe_backlog(struct cb_buf *out, const struct wire_tube_row *t)
 {
     int64_t growth = diagnosis_growth(t);
-    cb_buf_printf(out, " The oldest job has waited for %s%s.",
-                  ctl_text_time(diagnosis_backlog_age_ms(t) > 0 ? diagnosis_backlog_age_ms(t)
-                                                                : t->oldest_ready_ms)
-                      .text,
-                  backlog_cause(t));
+    uint64_t age_ms =
+        diagnosis_backlog_age_ms(t) > 0 ? diagnosis_backlog_age_ms(t) : t->oldest_ready_ms;
+    if (!diagnosis_is_late(t)) {
+        cb_buf_printf(out, " The oldest job has waited for %s%s.", ctl_text_time(age_ms).text,
+                      backlog_cause(t));
+    } else if (backlog_cause(t)[0] != '\0') {
+        cb_buf_printf(out, " It waits%s.", backlog_cause(t) + strlen(","));
+    }
     if (growth > 0) {
         cb_buf_printf(out, " The backlog grows by %" PRId64 " a minute.", growth);
     } else if (growth < 0 && !t->flow.is_overtaken) {
@@ -164,6 +173,42 @@ static void describe_backlog(struct cb_buf *out, const struct wire_tube_row *t)
         cb_buf_append_str(out, " Most ready jobs are in the group \"");
         ctl_text_escape(out, t->flow.main_group, SIZE_MAX);
         cb_buf_append_str(out, "\".");
+    }
+}
+
+/* A tube can be late before the rule for missing workers applies. */
+static const char *stall_cause(const struct wire_tube_row *t)
+{
+    if (t->progress.is_worker_elsewhere) {
+        return " Its worker serves another tube.";
+    }
+    if (t->reserved > 0) {
+        return " Its workers are busy.";
+    }
+    return ctl_tube_is_unwatched(t) ? " No worker watches the tube."
+                                    : " Workers are connected, but take no job.";
+}
+
+static void describe_held(struct cb_buf *out, const struct wire_tube_row *t, bool has_told_stall)
+{
+    const struct wire_tube_suspect *s = &t->flow.suspect;
+    cb_buf_printf(out, " Workers hold %" PRIu64 " job%s", t->reserved,
+                  ctl_text_plural(t->reserved));
+    if (!has_told_stall && !diagnosis_has_overdue_run(t)) {
+        cb_buf_printf(out, ", and no run has ended for %s", ctl_text_time(t->flow.quiet_ms).text);
+    }
+    cb_buf_append_str(out, t->throttle == CB_THROTTLE_CONCURRENCY ? "; concurrency allows no more."
+                                                                  : ".");
+    if (s->holder.len > 0) {
+        cb_buf_printf(out, " Job %" PRIu64 " is held by ", s->id);
+        ctl_text_escape(out, s->holder, SIZE_MAX);
+        cb_buf_append_str(out, s->holder_host.len > 0 ? " on " : "");
+        ctl_text_escape(out, s->holder_host, SIZE_MAX);
+        cb_buf_append_str(out, ".");
+    }
+    if (diagnosis_has_overdue_run(t)) {
+        cb_buf_printf(out, " Its run has taken %s, far longer than the tube's known runs.",
+                      ctl_text_time(s->running_ms).text);
     }
 }
 
@@ -188,19 +233,7 @@ static void describe_wait(struct cb_buf *out, const struct wire_tube_row *t, boo
                                             : "No earlier run is known under this tube's name.");
         break;
     case TUBE_HELD:
-        cb_buf_printf(out, " Workers hold %" PRIu64 " job%s", t->reserved,
-                      ctl_text_plural(t->reserved));
-        if (!diagnosis_has(&d, SYMPTOM_STALLED)) {
-            cb_buf_printf(out, ", and no run has ended for %s",
-                          ctl_text_time(t->flow.quiet_ms).text);
-        }
-        cb_buf_append_str(
-            out, t->throttle == CB_THROTTLE_CONCURRENCY ? "; concurrency allows no more." : ".");
-        if (s->holder.len > 0) {
-            cb_buf_printf(out, " Job %" PRIu64 " is held by ", s->id);
-            ctl_text_escape(out, s->holder, SIZE_MAX);
-            cb_buf_append_str(out, ".");
-        }
+        describe_held(out, t, diagnosis_has(&d, SYMPTOM_STALLED) && !diagnosis_is_late(t));
         break;
     case TUBE_BLOCKED:
         describe_blocker(out, t);
@@ -216,11 +249,13 @@ static void describe_wait(struct cb_buf *out, const struct wire_tube_row *t, boo
         break;
     case TUBE_LIMITED:
         describe_limit(out, t->throttle != 0 ? t->throttle : t->flow.recent_throttle);
-        describe_backlog(out, t);
+        if (!has_told_backlog) {
+            describe_backlog(out, t);
+        }
         break;
     case TUBE_BEHIND:
         if (diagnosis_has(&d, SYMPTOM_STALLED)) {
-            cb_buf_append_str(out, " Workers are connected, but take no job.");
+            cb_buf_append_str(out, stall_cause(t));
         } else if (!has_told_backlog) {
             describe_backlog(out, t);
         }
@@ -254,7 +289,9 @@ void ctl_diagnosis_facts(struct cb_buf *out, const struct wire_tube_row *t)
 {
     struct cb_buf text = CB_BUF_NULL;
     const struct diagnosis d = diagnose(t);
-    if (diagnosis_has(&d, SYMPTOM_STALLED) && d.wait != TUBE_NO_WORKERS) {
+    if (diagnosis_is_late(t)) {
+        describe_lateness(&text, t);
+    } else if (diagnosis_has(&d, SYMPTOM_STALLED) && d.wait != TUBE_NO_WORKERS) {
         describe_stall(&text, t);
     }
     if (diagnosis_has(&d, SYMPTOM_FAILING)) {
@@ -370,7 +407,10 @@ static const struct wording *wording_of(const struct wire_tube_row *t)
         return &wordings[TUBE_FAILED];
     }
     if (symptom == SYMPTOM_STALLED && d.state == TUBE_BEHIND) {
-        return &restart_watchers;
+        if (t->reserved > 0 || t->progress.is_worker_elsewhere) {
+            return &wordings[TUBE_BEHIND];
+        }
+        return ctl_tube_is_unwatched(t) ? &wordings[TUBE_NO_WORKERS] : &restart_watchers;
     }
     if (symptom == SYMPTOM_FAILING && t->progress.last_cause == CB_FAILURE_TTR) {
         return &raise_ttr;
@@ -403,6 +443,15 @@ append_command(struct cb_buf *out, const struct wire_tube_row *t, const struct w
     cb_buf_append_str(out, ctl_text_target_flags());
 }
 
+static bool is_guessed_wait(const struct wire_tube_row *t)
+{
+    const struct diagnosis d = diagnose(t);
+    bool is_notice =
+        d.symptom == SYMPTOM_NONE && (d.state == TUBE_NO_WORKERS || d.state == TUBE_BEHIND);
+    return t->max_wait_ms == 0 &&
+           (d.symptom == SYMPTOM_STALLED || d.symptom == SYMPTOM_BEHIND || is_notice);
+}
+
 static void
 append_advice(struct cb_buf *out, const struct wire_tube_row *t, const char *current_command)
 {
@@ -410,11 +459,12 @@ append_advice(struct cb_buf *out, const struct wire_tube_row *t, const char *cur
     if (t->flow.is_full && w != &wordings[TUBE_OK]) {
         cb_buf_printf(out, "%s. ", wordings[TUBE_OK].advice);
     }
+    const char *hint = is_guessed_wait(t) ? ". If that is normal, set max-wait" : "";
     if (w != NULL && strcmp(w->command, current_command) == 0 &&
         !(w->names_job && t->flow.suspect.id != 0)) {
-        cb_buf_printf(out, "%s.", w->advice);
+        cb_buf_printf(out, "%s%s.", w->advice, hint);
     } else if (w != NULL) {
-        cb_buf_printf(out, w == &wordings[TUBE_PAUSED] ? "%s: " : "%s. See: ", w->advice);
+        cb_buf_printf(out, w == &wordings[TUBE_PAUSED] ? "%s%s: " : "%s%s. See: ", w->advice, hint);
         append_command(out, t, w);
     }
 }

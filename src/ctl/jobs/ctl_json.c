@@ -92,6 +92,10 @@ static json_t *with_details(json_t *object, const struct wire_tube_row *tube)
     }
     ctl_json_set(object, "throttle",
                  text_or_null(cb_span_str(ctl_policy_throttle_name(tube->throttle))));
+    ctl_json_set_number(object, "longest_wait_ms", tube->longest_wait_ms);
+    ctl_json_set(object, "max_wait_ms",
+                 tube->max_wait_ms != 0 ? json_integer((json_int_t)tube->max_wait_ms)
+                                        : json_null());
     ctl_json_set(object, "diagnosis", ctl_diagnosis_json(tube));
     return object;
 }
@@ -234,6 +238,7 @@ json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
     ctl_json_set_type(object, job->body);
     ctl_json_set(object, "origin", text_or_null(job->origin));
     ctl_json_set(object, "holder", text_or_null(job->holder));
+    ctl_json_set(object, "holder_host", text_or_null(job->holder_host));
     ctl_json_set(object, "holder_proxy", text_or_null(job->holder_proxy));
     ctl_json_set(object, "truncated", json_boolean(body.len < job->size));
     ctl_json_set_body(object, body, job->size);
@@ -269,16 +274,46 @@ static void add_worker(void *list, const struct wire_worker_row *w)
     json_array_append_new(list, worker);
 }
 
-json_t *ctl_json_workers(struct ctl_queue *q, const char *tube, uint64_t limit)
+struct kept_workers {
+    json_t *list;
+    uint64_t max;
+    size_t least; /* the place of the last one with the fewest failures, once the list is full */
+    bool has_dropped;
+};
+
+static uint64_t failures_at(const json_t *list, size_t place)
 {
-    struct ctl_workers w = {
-        .tube = tube, .limit = limit, .visit = add_worker, .data = json_array()};
+    return (uint64_t)json_integer_value(json_object_get(json_array_get(list, place), "failures"));
+}
+
+static void keep_worker(void *data, const struct wire_worker_row *w)
+{
+    struct kept_workers *k = data;
+    if (json_array_size(k->list) == k->max) {
+        k->has_dropped = true;
+        if (w->failures <= failures_at(k->list, k->least)) {
+            return;
+        }
+        (void)json_array_remove(k->list, k->least);
+    }
+    add_worker(k->list, w);
+    k->least = 0;
+    for (size_t i = 1; json_array_size(k->list) == k->max && i < k->max; i++) {
+        k->least = failures_at(k->list, i) <= failures_at(k->list, k->least) ? i : k->least;
+    }
+}
+
+json_t *ctl_json_workers(struct ctl_queue *q, const char *tube, uint64_t read, uint64_t kept)
+{
+    CB_ASSERT(kept > 0);
+    struct kept_workers k = {.list = json_array(), .max = kept};
+    struct ctl_workers w = {.tube = tube, .limit = read, .visit = keep_worker, .data = &k};
     if (!ctl_queue_workers(q, &w)) {
-        json_decref(w.data);
+        json_decref(k.list);
         return NULL;
     }
-    return json_pack("{s:o,s:I,s:I,s:b}", "workers", w.data, "total", (json_int_t)w.total,
-                     "unlisted", (json_int_t)w.unlisted, "has_more", w.has_more);
+    return json_pack("{s:o,s:I,s:I,s:b}", "workers", k.list, "total", (json_int_t)w.total,
+                     "unlisted", (json_int_t)w.unlisted, "has_more", w.has_more || k.has_dropped);
 }
 
 static json_t *policy_value(enum cb_policy_key key, const struct cb_policy_value *v)

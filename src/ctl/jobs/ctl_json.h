@@ -23,8 +23,9 @@ void ctl_json_append_tube(struct cb_buf *out,
 json_t *ctl_json_job(const struct wire_job_row *job);
 /* The same with at most `body_bytes` of the body. The type may come from the rest. */
 json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes);
-/* Lists at most `limit` workers that watch `tube`, or any if it is "". Returns NULL on failure. */
-json_t *ctl_json_workers(struct ctl_queue *q, const char *tube, uint64_t limit);
+/* Reads at most `read` workers that watch `tube`, or any if it is "", and lists the `kept` ones
+ * with the most failures, in their order. Returns NULL on failure. */
+json_t *ctl_json_workers(struct ctl_queue *q, const char *tube, uint64_t read, uint64_t kept);
 /* Returns "working", "waiting" or "idle". */
 const char *ctl_json_worker_state(const struct wire_worker_row *worker);
 /* {"version":N,"policies":[{"pattern":P,"values":{KEY:TEXT},"counts":{ACTION:N}}]}. TEXT is what

@@ -348,6 +348,7 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
     if (ok && page.n_jobs > 0 && page.jobs[0].id == job->row.id &&
         page.jobs[0].reserves == job->row.reserves) {
         job->row.holder = keep(job->holder, page.jobs[0].holder);
+        job->row.holder_host = keep(job->holder_host, page.jobs[0].holder_host);
         job->row.holder_proxy = keep(job->holder_proxy, page.jobs[0].holder_proxy);
         job->row.condition = page.jobs[0].condition;
         job->row.cause = page.jobs[0].cause;

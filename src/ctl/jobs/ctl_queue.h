@@ -114,7 +114,7 @@ CB_MUST_USE bool ctl_queue_group(struct ctl_queue *q,
 struct ctl_job {
     struct wire_job_row row; /* its body is borrowed until the next call, its texts from below */
     char tube[CB_TUBE_NAME_MAX + 1], origin[CB_TUBE_NAME_MAX + 1];
-    uint8_t holder[CB_ADDRESS_MAX], holder_proxy[CB_ADDRESS_MAX];
+    uint8_t holder[CB_ADDRESS_MAX], holder_proxy[CB_ADDRESS_MAX], holder_host[CB_ADDRESS_MAX];
     uint8_t group_name[CB_GROUP_NAME_MAX];
     struct wire_group_row group; /* valid if `row.group` is not empty */
 };

@@ -28,6 +28,7 @@ bool by_nodes_read(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_
     out->row = *row;
     out->row.origin = cb_span_str(out->origin);
     out->row.tube = out->row.group = out->row.holder = out->row.holder_proxy = CB_SPAN_NULL;
+    out->row.holder_host = CB_SPAN_NULL;
     return true;
 }
 

@@ -179,6 +179,7 @@ struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t)
     for (size_t i = 0; i < t->n; i++) {
         const struct wire_tube_row *row = &t->rows[i];
         oldest_ms = row->oldest_ready_ms > oldest_ms ? row->oldest_ready_ms : oldest_ms;
+        total.longest_wait_ms = cb_max(total.longest_wait_ms, row->longest_wait_ms);
         total.activity.runs += ctl_tube_per_hour(row, row->activity.runs);
         total.activity.failures += ctl_tube_per_hour(row, row->activity.failures);
 #define X(number, name) total.name += row->name;

@@ -398,7 +398,7 @@ static struct jsm_job_view as_seen_from_origin(struct jsm_job_view job)
     job.state = job.state == CB_STATE_RESERVED ? job.state : CB_STATE_READY;
     job.condition = CB_CONDITION_FAILED;
     job.left_ns = 0;
-    job.holder = job.holder_proxy = CB_SPAN_NULL;
+    job.holder = job.holder_proxy = job.holder_host = CB_SPAN_NULL;
     return job;
 }
 
@@ -465,6 +465,7 @@ static bool add_job(void *data, const struct jsm_job_view *job)
     row->is_behind = row->group.len > 0 && jsm_read_is_behind(f->reading->machine, job->id);
     row->origin = take_text(p, cb_namespace_strip(p->ns, job->origin));
     row->holder = take_text(p, job->holder);
+    row->holder_host = take_text(p, job->holder_host);
     row->holder_proxy = take_text(p, job->holder_proxy);
     return true;
 }
@@ -534,6 +535,7 @@ void jobs_page_fini(struct jobs_page *p)
         cb_free((void *)(uintptr_t)job->origin.ptr);
         cb_free((void *)(uintptr_t)job->group.ptr);
         cb_free((void *)(uintptr_t)job->holder.ptr);
+        cb_free((void *)(uintptr_t)job->holder_host.ptr);
         cb_free((void *)(uintptr_t)job->holder_proxy.ptr);
     }
     wire_job_page_fini(&p->rows);

@@ -272,6 +272,7 @@ struct jsm_job_view {
     bool is_away;        /* as of a result */
     struct cb_extras extras;
     struct cb_span holder, holder_proxy; /* if reserved: the client's and its proxy's address */
+    struct cb_span holder_host;          /* as in cb_peer.h */
     enum cb_condition condition;
     uint32_t cause;        /* enum cb_cause */
     uint64_t cause_ago_ns; /* JSM_NEVER if it is unknown */

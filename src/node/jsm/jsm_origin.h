@@ -15,6 +15,8 @@ struct jsm_letters {
 
 /* The tube need not exist. */
 struct jsm_letters jsm_read_letters(const struct jsm *m, struct cb_span tube);
+/* Returns the failed jobs in the tube at `place` that other tubes count among their letters. */
+uint32_t jsm_read_received_letters(const struct jsm *m, uint32_t place);
 /* Visits each tube that has dead-lettered an existing job, until `visit` returns false. */
 void jsm_list_origins(const struct jsm *m,
                       bool (*visit)(void *data, struct cb_span tube),

@@ -106,8 +106,27 @@ static void write_ages(struct cb_buf *out, const struct metrics_tubes *t)
     }
     metrics_gauge_ns_of(out, "coolbeans_other_tubes_oldest_ready_job_age_seconds",
                         "Age of the oldest ready job in the tubes that have no series of their "
-                        "own, except throttled tubes.",
+                        "own, except dead letters, throttled tubes and those with max-wait.",
                         t->others.age_ns);
+}
+
+static void write_waits(struct cb_buf *out, const struct metrics_tubes *t)
+{
+    const char *name = "coolbeans_tube_longest_wait_seconds";
+    metrics_gauge(out, name,
+                  "The longest that a ready job has waited since it last became ready, apart from "
+                  "dead letters and closed groups.");
+    for (const struct metrics_tube *v = t->named; v < t->named + t->n; v++) {
+        metrics_sample_ns(out, name, &(struct metrics_label){"tube", v->view.name}, 1, v->wait_ns);
+    }
+    name = "coolbeans_tube_max_wait_seconds";
+    metrics_gauge(out, name, "The max-wait of a tube's policy; absent if it has none.");
+    for (const struct metrics_tube *v = t->named; v < t->named + t->n; v++) {
+        const struct cb_policy_value *limit = cb_policy_get(v->view.policy, CB_POLICY_MAX_WAIT);
+        if (limit != NULL) {
+            metrics_sample(out, name, &(struct metrics_label){"tube", v->view.name}, 1, limit->n);
+        }
+    }
 }
 
 static bool has_group_key(const struct metrics_tube *t)
@@ -200,6 +219,11 @@ static void write_failures(struct cb_buf *out, const struct metrics_tubes *t, co
                        "Failed attempts, with or without a policy.", jsm_read_failure_count(m));
     write_column(out, t, metrics_gauge, "coolbeans_tube_jobs_failed",
                  "A tube's buried jobs and dead letters.", AT(failed));
+    write_column(out, t, metrics_gauge, "coolbeans_tube_own_jobs_failed",
+                 "A tube's buried jobs, and the dead letters that came from it.", AT(own_failed));
+    metrics_gauge_of(out, "coolbeans_other_tubes_own_jobs_failed",
+                     "Buried jobs and dead letters of the tubes that have no series of their own.",
+                     t->others.own_failed);
     write_column(out, t, metrics_gauge, "coolbeans_tube_jobs_retrying",
                  "A tube's jobs that are delayed after a failed attempt.", AT(view.retrying));
     write_column(out, t, metrics_counter, "coolbeans_tube_runs_total",
@@ -335,6 +359,7 @@ void metrics_jobs(const struct jsm *m,
     write_clients(out, &v);
     write_tubes(out, t);
     write_ages(out, t);
+    write_waits(out, t);
     write_throttles(out, t);
     write_groups(out, t);
     write_failures(out, t, m);

@@ -18,6 +18,7 @@ struct candidate {
     struct cb_span name;
     uint32_t place; /* NO_PLACE: the tube has neither jobs nor clients */
     struct diagnosis diagnosis;
+    uint64_t own_failed; /* its buried jobs, and the dead letters that came from it */
 };
 
 /* The candidates with the highest keys, as a heap with the least one first. */
@@ -101,7 +102,16 @@ static void count_trouble(struct metrics_tubes *out, const struct diagnosis *d, 
 static struct candidate judge(struct choice *c, struct wire_tube_row *row, uint32_t place)
 {
     tube_row_count_letters(row, c->machine, CB_SPAN_NULL);
-    const struct candidate tube = {.name = row->name, .place = place, .diagnosis = diagnose(row)};
+    uint64_t received = place != NO_PLACE ? jsm_read_received_letters(c->machine, place) : 0;
+    const struct candidate tube = {
+        .name = row->name,
+        .place = place,
+        .diagnosis = diagnose(row),
+        .own_failed = row->failed_elsewhere + cb_excess(row->buried + row->dead_letters, received)};
+    c->out->others.own_failed += tube.own_failed;
+    if (place == NO_PLACE && tube.own_failed > 0) {
+        offer(&c->largest, tube, tube.own_failed);
+    }
     if (tube.diagnosis.concern == CONCERN_TROUBLE) {
         uint64_t is_stuck = tube.diagnosis.alarm != ALARM_NONE;
         count_trouble(c->out, &tube.diagnosis, 1);
@@ -123,7 +133,7 @@ static void consider_existing(struct choice *c, uint32_t place, bool has_many)
         jsm_read_tube_age_s(c->machine, place, c->elapsed_ns) < ESTABLISHED_S) {
         return;
     }
-    offer(&c->largest, tube, size_of(&v));
+    offer(&c->largest, tube, size_of(&v) + row.failed_elsewhere);
     if (row.activity.runs > 0) {
         offer(&c->busiest, tube, row.activity.runs);
     }
@@ -166,6 +176,15 @@ static void read_tube(const struct choice *c, uint32_t place, struct metrics_tub
     t->paused = t->view.pause_left_ns > c->elapsed_ns;
 }
 
+static bool has_series(const struct metrics_tubes *out, struct cb_span name)
+{
+    size_t i = 0;
+    while (i < out->n && !cb_span_eq(out->named[i].view.name, name)) {
+        i++;
+    }
+    return i < out->n;
+}
+
 /* Names up to METRICS_TUBES_MAX of the ranking's tubes that have no series yet, the best first. */
 static void name_best(const struct choice *c, struct ranking *r, bool *is_named)
 {
@@ -177,29 +196,36 @@ static void name_best(const struct choice *c, struct ranking *r, bool *is_named)
     }
     size_t end = out->n + METRICS_TUBES_MAX;
     for (const struct candidate *tube = r->best; tube < r->best + n && out->n < end; tube++) {
-        if (tube->place != NO_PLACE && is_named[tube->place]) {
+        if (tube->place != NO_PLACE ? is_named[tube->place] : has_series(out, tube->name)) {
             continue;
         }
         struct metrics_tube *t = &out->named[out->n++];
         t->view.name = tube->name;
         t->diagnosis = tube->diagnosis;
+        t->own_failed = tube->own_failed;
+        out->others.own_failed -= tube->own_failed;
         count_trouble(out, &tube->diagnosis, -UINT64_C(1));
         if (tube->place != NO_PLACE) {
             is_named[tube->place] = true;
             read_tube(c, tube->place, t);
+            t->wait_ns = jsm_read_longest_wait_ns(c->machine, tube->place, c->elapsed_ns);
             jsm_read_activity(c->machine, tube->place, c->elapsed_ns, &t->activity);
         }
     }
 }
 
-static void add_other(struct metrics_tubes *out, const struct metrics_tube *t)
+static void add_other(const struct choice *c, const struct metrics_tube *t)
 {
+    struct metrics_tubes *out = c->out;
     const struct jsm_tube_view *v = &t->view;
     const uint64_t jobs[METRICS_STATES] = {v->ready, v->reserved, v->delayed, v->buried};
-    /* An alert could not tell that the old job is in a throttled tube, which has no series. */
+    /* An alert could not tell that the old job is in a tube that allows it, which has no series. */
     if (v->throttle != CB_THROTTLE_CONCURRENCY && v->throttle != CB_THROTTLE_RATE &&
-        !t->groups.is_throttled) {
-        out->others.age_ns = cb_max(out->others.age_ns, t->age_ns);
+        !t->groups.is_throttled && cb_policy_get(v->policy, CB_POLICY_MAX_WAIT) == NULL) {
+        uint64_t age_ns = v->dead_letters > 0
+                              ? jsm_read_longest_wait_ns(c->machine, v->place, c->elapsed_ns)
+                              : t->age_ns;
+        out->others.age_ns = cb_max(out->others.age_ns, age_ns);
     }
     out->others.blocked_ns = cb_max(out->others.blocked_ns, t->groups.blocked_ns);
     out->others.count++;
@@ -231,7 +257,7 @@ struct metrics_tubes *metrics_tubes_create(const struct jsm *m, uint64_t elapsed
         if (!is_named[place]) {
             struct metrics_tube t;
             read_tube(c, place, &t);
-            add_other(out, &t);
+            add_other(c, &t);
         }
     }
     cb_free(is_named);

@@ -21,7 +21,7 @@ struct metrics_tube {
     struct jsm_activity_view activity;
     struct diagnosis diagnosis;
     uint64_t age_ns; /* of its oldest ready job */
-    uint64_t failed, paused;
+    uint64_t wait_ns, failed, own_failed, paused;
 };
 
 struct metrics_tubes {
@@ -31,6 +31,7 @@ struct metrics_tubes {
         uint64_t count, jobs[METRICS_STATES];
         uint64_t age_ns;     /* of the oldest ready job */
         uint64_t blocked_ns; /* the longest that a group is blocked */
+        uint64_t own_failed;
         uint64_t in_trouble, stuck, alarms[ALARM_END];
     } others;
     uint64_t failed, retrying; /* jobs in all tubes */

@@ -117,6 +117,7 @@ def scrape(options):
               lambda: tool("policy", "set", "t", "group=json:g", "concurrency=1", code=None).returncode == 0)
         tool("namespace", "set", "shop", "max-jobs=9", "max-bytes=1k")
         tool("schedule", "set", "s", "--every", "1s", "--overlap", "skip", "--tube", "t", "body")
+        tool("policy", "set", "f", "max-wait=1h")
         tool("schedule", "set", "failing", "--every", "9h", "--tube", "f", "body")
         with c.client() as client:
             client.bury(client.reserve_job(tool.json("schedule", "run", "failing")["id"])[0])

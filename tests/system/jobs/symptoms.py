@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """The tool, the page and the metrics report the same symptoms, and name the broken worker and the blocked schedule."""
 
+# runs: docs/operations/monitoring.md#say-how-long-jobs-may-wait
+
+import contextlib
 import shlex
 import signal
 import time
 
 from browser import Browser
-from cbtest import testing
+from cbtest import manual, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
@@ -106,10 +109,47 @@ def new_failures(options):
             client.release(client.reserve_job(client.put(b"x"))[0], delay=1)
         client.use("default")  # the tube ends, and only its dead letters are left
         equal(warnings_of(tool), ["tube_failed"], "the warnings")
-        check(gauge in c.samples(c.leader()), "the gauge is missing")
+        samples = c.samples(c.leader())
+        check(gauge in samples, "the gauge is missing")
+        equal([samples[f'coolbeans_tube_own_jobs_failed{{tube="{name}"}}'] for name in ("mail", "failed")], [5, 0],
+              "the dead letters by their origin")
         tool("redrive", "mail", "--failed")
         equal(warnings_of(tool), [], "the warnings after a redrive")
         check(gauge not in c.samples(c.leader()), "the gauge has stayed")
+
+
+def late_jobs(options):
+    with Cluster(options, "late", nodes=1, http=True) as c, c.client() as client:
+        tool = c.tool.using(c.via_proxy)
+        for line in manual.block("docs/operations/monitoring.md#say-how-long-jobs-may-wait").text.splitlines():
+            tool(*shlex.split(line, comments=True)[1:])
+        client.use("digest")
+        job = client.put(b"x")
+        until("a wait", 60, lambda: tool.json("policy", "show", "digest")["tube"]["longest_wait_ms"] > 1000)
+        equal(tool.json("policy", "show", "digest")["tube"]["max_wait_ms"], 25 * 3600_000, "the limit")
+        equal(warnings_of(tool), [], "the warnings within the limit")
+        tool("policy", "set", "digest", "max-wait=1s")
+        equal(warnings_of(tool), ["tube_late"], "the warnings")
+        check('coolbeans_tube_warning{tube="digest",reason="late"}' in c.samples(c.leader()), "the gauge is missing")
+        client.reserve_job(job)
+        equal(warnings_of(tool), [], "the warnings once the job runs")
+        [worker] = tool.json("workers")["workers"]
+        check(worker["host"] and worker["host"] in tool("show", job).stdout, f"show lacks the host of {worker}")
+        equal(tool.json("show", job)["holder_host"], worker["host"], "the host")
+    manual.check_all_run()
+
+
+def a_broken_host_of_many(options):
+    with (Cluster(options, "fleet", nodes=1) as c, c.tool.using(c.via_proxy).dashboard() as url, Browser() as page,
+          contextlib.ExitStack() as stack):
+        for _ in range(205):
+            client = stack.enter_context(c.client())
+            job, _ = client.reserve_job(client.put(b"x"))
+        client.bury(job)
+        page.get(f"{url}#?view=workers")
+        until("the last worker first", 30,
+              lambda: page.value("[...document.querySelectorAll('#worker-rows [data-text=failures]')]"
+                                 ".map(e => e.textContent)") == ["1"] + ["0"] * 199)
 
 
 def a_failed_schedule(options):
@@ -163,4 +203,4 @@ def hung_commands(options):
 
 if __name__ == "__main__":
     testing.main([a_broken_worker, many_troubles_on_a_phone, a_blocked_schedule, new_failures, a_failed_schedule,
-                  hung_commands])
+                  late_jobs, a_broken_host_of_many, hung_commands])

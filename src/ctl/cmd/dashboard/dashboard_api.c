@@ -20,6 +20,7 @@
 #define SEARCH_NS (200 * CB_NS_PER_MS)
 #define NAMESPACES_SHOWN 25
 #define WORKERS_SHOWN 200
+#define WORKERS_READ 20000 /* limits the work of each refresh */
 
 /* ---- reading ---- */
 
@@ -78,7 +79,7 @@ static json_t *get_groups(struct ctl_queue *q, const struct dashboard_args *a)
 
 static json_t *get_workers(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    return ctl_json_workers(q, a->tube, WORKERS_SHOWN);
+    return ctl_json_workers(q, a->tube, WORKERS_READ, WORKERS_SHOWN);
 }
 
 static json_t *get_namespaces(struct ctl_queue *q, const struct dashboard_args *a)

@@ -34,7 +34,7 @@ function factsOfWaiting(job) {
     "Last failure": CAUSES[failure.cause],
     Failed: failure.ago_ms && `${time(failure.ago_ms)} ago`,
     [job.origin ? "Dead-lettered from" : "Failed in transport"]: failure.origin,
-    "Held by client": job.holder,
+    "Held by client": job.holder && job.holder_host ? `${job.holder} on ${job.holder_host}` : job.holder,
     "Through proxy": job.holder_proxy,
   };
   return [short, long];

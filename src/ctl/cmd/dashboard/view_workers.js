@@ -30,7 +30,7 @@ function drawWorker(row, [, worker]) {
 }
 
 function describe({ workers, has_more, unlisted }) {
-  const listed = has_more ? `These are the first ${workers.length}; 'coolbeans workers' lists all.` : "";
+  const listed = has_more ? `These ${workers.length} have the most failures; 'coolbeans workers' lists all.` : "";
   const polling = unlisted ? `Not listed: ${count(unlisted, "polling worker")} without a job so far.` : "";
   const isElsewhere = view.tube && workers.some((worker) => !worker.tubes.includes(view.tube));
   const lately = isElsewhere ? `The list includes workers that have lately served ${view.tube}.` : "";

@@ -644,6 +644,7 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
         judge_tubes(v, ALARM_LOOPING, &check_tube_looping);
         judge_tubes(v, ALARM_NO_WORKERS, &check_tube_without_workers);
         judge_tubes(v, ALARM_STOPPED, &check_tube_stopped);
+        judge_tubes(v, ALARM_LATE, &check_tube_late);
         judge_tubes(v, ALARM_FAILED, &check_tube_failed);
         if (f->warns_of_tubes && !f->tubes.tracks_flow) {
             found(&v, &check_tubes_unchecked, "the leader did not report the state of the tubes");

@@ -501,7 +501,7 @@ static void find_holder(struct ctl_queue *nodes, void *data)
     struct shown_job *shown = data;
     struct ctl_job *job = shown->job;
     if (!ctl_queue_holder(nodes, job)) {
-        job->row.holder = job->row.holder_proxy = CB_SPAN_NULL;
+        job->row.holder = job->row.holder_proxy = job->row.holder_host = CB_SPAN_NULL;
     } else {
         ctl_queue_explain(nodes, job, &shown->waits);
     }
@@ -514,6 +514,10 @@ static void print_holder(struct cb_buf *out, const struct wire_job_row *j)
     }
     cb_buf_append_str(out, "holder    ");
     ctl_text_escape(out, j->holder.len > 0 ? j->holder : cb_span_str("a client"), SIZE_MAX);
+    if (j->holder_host.len > 0) {
+        cb_buf_append_str(out, " on ");
+        ctl_text_escape(out, j->holder_host, SIZE_MAX);
+    }
     if (j->holder_proxy.len > 0) {
         cb_buf_append_str(out, ", through the proxy at ");
         ctl_text_escape(out, j->holder_proxy, SIZE_MAX);

@@ -63,7 +63,7 @@ static bool print_table(struct cli *cli, struct ctl_queue *q, const char *tube)
 
 static bool print_json(struct cli *cli, struct ctl_queue *q, const char *tube)
 {
-    json_t *workers = ctl_json_workers(q, tube, UINT64_MAX);
+    json_t *workers = ctl_json_workers(q, tube, UINT64_MAX, UINT64_MAX);
     if (workers != NULL) {
         cli_print_json(cli, workers);
     }

@@ -36,11 +36,6 @@ static struct jsm_counts latest_of(const struct jsm_outcomes *o)
     return latest;
 }
 
-static uint32_t latest_since_s(const struct jsm_outcomes *o)
-{
-    return o->previous.since_s != 0 ? o->previous.since_s : o->current.since_s;
-}
-
 /* ---- windows ---- */
 
 /* Halving lets a tube that has improved get a stricter measure. */
@@ -128,7 +123,7 @@ static void judge_final_failure(struct jsm_outcomes *o, uint32_t now_s)
         s->kept += s->later;
     } else {
         s->kept = n;
-        s->first_s = latest_since_s(o);
+        s->first_s = o->previous.since_s;
     }
     s->later = 0;
     s->last_s = o->unusual_s = now_s;
@@ -139,8 +134,9 @@ static void judge_final_failure(struct jsm_outcomes *o, uint32_t now_s)
 void jsm_outcomes_count(struct jsm_outcomes *o, enum jsm_job_outcome outcome, uint32_t now_s)
 {
     CB_ASSERT(outcome != JSM_HANDLED);
-    if (o->current.since_s == 0) {
-        o->current.since_s = o->halved_s = now_s;
+    if (!o->has_begun) {
+        o->has_begun = true;
+        o->previous.since_s = o->current.since_s = o->halved_s = now_s;
     } else if (is_complete(&o->current, now_s)) {
         close_window(o, now_s);
     }
@@ -163,7 +159,7 @@ bool jsm_outcomes_run_fails(struct jsm_outcomes *o, uint32_t now_s)
 void jsm_outcomes_failure_is_handled(struct jsm_outcomes *o, uint32_t failed_s)
 {
     struct jsm_surge *s = &o->surge;
-    if (failed_s >= latest_since_s(o)) {
+    if (failed_s >= o->previous.since_s) {
         (failed_s >= o->current.since_s ? &o->current : &o->previous)->counts.of[JSM_HANDLED]++;
     }
     if (failed_s > s->last_s) {

@@ -37,6 +37,7 @@ static void count_letter(const struct jsm_job *j, int by)
                   : ns.len == 0                                          ? &o->letters.in_none
                                                                          : &o->letters.in_other;
     *n += (uint32_t)by;
+    j->tube->n_received_letters += (uint32_t)by;
 }
 
 /* ---- stored fields ---- */

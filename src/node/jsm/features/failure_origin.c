@@ -128,6 +128,12 @@ struct jsm_letters jsm_read_letters(const struct jsm *m, struct cb_span tube)
     return o != NULL ? o->letters : (struct jsm_letters){0};
 }
 
+uint32_t jsm_read_received_letters(const struct jsm *m, uint32_t place)
+{
+    CB_ASSERT(place < m->n_tubes);
+    return m->tubes[place]->n_received_letters;
+}
+
 void jsm_list_origins(const struct jsm *m,
                       bool (*visit)(void *data, struct cb_span tube),
                       void *data)

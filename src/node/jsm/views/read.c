@@ -99,6 +99,7 @@ void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_v
     jsm_failure_view(j, out);
     if (out->state == CB_STATE_RESERVED) {
         out->holder = cb_peer_address(j->holder->peer);
+        out->holder_host = cb_peer_host(j->holder->peer);
         out->holder_proxy = jsm_session_address(j->holder->session);
     }
 }

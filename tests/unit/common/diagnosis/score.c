@@ -3,6 +3,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "common/base/cb_math.h"
 #include "common/diagnosis/diagnosis.h"
 #include "unit/common/diagnosis/world.h"
 
@@ -13,6 +14,7 @@
 struct trial {
     struct workload load;
     struct world *world;
+    uint64_t max_wait_ms;
     struct diagnosis seen[COLUMNS]; /* at the last look */
     bool is_verbose;
 };
@@ -22,6 +24,8 @@ static void look(struct trial *t, double time)
     world_run(t->world, time);
     struct wire_tube_row row = world_look(t->world, WORK);
     t->seen[NOTHING_DECLARED] = diagnose(&row);
+    row.max_wait_ms = t->max_wait_ms; /* the key changes nothing else */
+    t->seen[MAX_WAIT] = diagnose(&row);
     for (enum column c = 0; c < COLUMNS; c++) {
         struct diagnosis *d = &t->seen[c];
         if (world_schedule_has_failed(t->world)) { /* `doctor --tubes` warns of that too */
@@ -102,9 +106,22 @@ static void score_incident(struct scores all[static COLUMNS], struct trial *t)
     }
 }
 
+/* The user has watched the same application for as long before. */
+static uint64_t choose_max_wait_ms(struct workload load)
+{
+    load.seed += 1000000;
+    load.is_watched = true;
+    struct world *w = world_create(&load);
+    world_run(w, load.sound_time);
+    uint64_t worst_ms = world_worst_wait_ms(w);
+    world_destroy(w);
+    return cb_max(2 * worst_ms, 60000);
+}
+
 void score_play(struct scores all[static COLUMNS], uint64_t seed, bool is_verbose)
 {
     struct trial t = {.load = workload_of_trial(seed), .is_verbose = is_verbose};
+    t.max_wait_ms = choose_max_wait_ms(t.load);
     t.world = world_create(&t.load);
     score_sound_part(all, &t);
     if (t.load.incidents != 0) {
@@ -120,6 +137,7 @@ static void print_percents(double a, double b, double n)
 
 void score_print(const struct scores all[static COLUMNS])
 {
+    puts("with nothing declared | with max-wait");
     puts("percent of incidents that are trouble in 5 minutes, and that warn in 20");
     for (enum incident i = 0; i <= ALL_INCIDENTS; i++) {
         printf("%-16s %4.0f", i < ALL_INCIDENTS ? incident_names[i] : "all",

@@ -21,7 +21,8 @@ struct scores {
     struct noise_score noise[SHAPES + 1];
 };
 
-enum column { NOTHING_DECLARED, COLUMNS };
+/* With MAX_WAIT, the tube declares twice its worst earlier wait, and at least a minute. */
+enum column { NOTHING_DECLARED, MAX_WAIT, COLUMNS };
 
 /* Plays a seed, and adds its results. */
 void score_play(struct scores all[static COLUMNS], uint64_t seed, bool is_verbose);

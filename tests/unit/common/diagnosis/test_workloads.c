@@ -245,7 +245,7 @@ static void the_scores_reach_their_goals(CB_UNUSED void **unused)
 {
     static const struct {
         double trouble, warning, red, ever_warned;
-    } goals[COLUMNS] = {{62, 45, 8, 6}};
+    } goals[COLUMNS] = {{62, 45, 8, 6}, {59, 62, 1.5, 6}};
     struct scores all[COLUMNS] = {0};
     for (uint64_t seed = first_seed; seed < first_seed + n_seeds; seed++) {
         score_play(all, seed, is_verbose);

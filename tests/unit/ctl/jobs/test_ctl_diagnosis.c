@@ -1,35 +1,17 @@
 /* Proves each rule of the diagnosis and their order, and that a node measures what the rules need:
  * a tube that has only just opened is not taken for one without workers. */
-#include "unit/node/jsm/policy_rig.h"
+#include "unit/ctl/jobs/diagnosis_rig.h"
 
-#include <stdio.h>
-
-#include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_tubes.h"
-#include "node/jobs/jobs_page.h"
 
-#define IS(state, concern) TUBE_##state, CONCERN_##concern
 #define OLD(n) .ready = (n), .oldest_ready_ms = 99000
 #define OPEN(n) OLD(n), .open_ms = 99000
 #define NAME(text) .name = {(const uint8_t *)(text), sizeof(text) - 1}
 #define RUNS(n, before)                                                                            \
     .flow.quiet_ms = 1, .flow.runs = (n), .flow.earlier_ms = 60000, .flow.earlier_ready = (before)
 #define BLOCKER(s, n, why, ms)                                                                     \
-    .flow.suspect = {7, ms, WIRE_SUSPECT_BLOCKS, CB_STATE_##s, n, why, {NULL, 0}, false}
-
-static void expect(size_t line, const struct wire_tube_row *t, unsigned state, unsigned concern)
-{
-    const struct diagnosis d = diagnose(t);
-    if (d.state != state || d.concern != concern) {
-        fail_msg("case %zu has state %d and concern %d", line, d.state, d.concern);
-    }
-    json_t *json = ctl_diagnosis_json(t);
-    bool has_text = state != TUBE_OK || concern == CONCERN_TROUBLE;
-    assert_int_equal(json_string_length(json_object_get(json, "facts")) > 0, has_text);
-    assert_int_equal(json_string_length(json_object_get(json, "advice")) > 0, has_text);
-    assert_int_equal(json_is_string(json_object_get(json, "symptom")), concern == CONCERN_TROUBLE);
-    json_decref(json);
-}
+    .flow.suspect = {7,         ms, WIRE_SUSPECT_BLOCKS, CB_STATE_##s, n, why, {NULL, 0}, false,   \
+                     {NULL, 0}, 0}
 
 static void the_first_rule_that_matches_is_the_state(CB_UNUSED void **unused)
 {
@@ -101,25 +83,6 @@ static void the_first_rule_that_matches_is_the_state(CB_UNUSED void **unused)
 
 /* ---- from a state machine ---- */
 
-static struct wire_tube_page page;
-
-static const struct wire_tube_row *row_after(struct jsm_script *s, uint64_t seconds)
-{
-    const struct proposer_reading r = {.machine = jsm_script_machine(s),
-                                       .elapsed_ns = seconds * CB_NS_PER_S};
-    struct cb_buf bytes = CB_BUF_NULL;
-    jobs_page_of_tubes(&r, CB_SPAN_NULL, &(struct wire_tube_query){.tube = "default"}, &bytes);
-    assert_int_equal(wire_tube_page_decode(&page, cb_buf_span(&bytes)), WIRE_OK);
-    cb_buf_fini(&bytes);
-    return page.tubes;
-}
-
-#define PUT "c1> put 9 0 999 [7]; "
-#define RUN "c2> reserve; c2> delete 1; "
-#define THRICE(text) text text text
-#define FAILS(delay)                                                                               \
-    THRICE(THRICE("c2> reserve-job 1; c2> release 1 0 " delay "; ")) "c2> reserve-job 1; "
-
 static void a_node_measures_what_the_rules_need(CB_UNUSED void **unused)
 {
     const struct cb_policy *rate = POLICY(KEY(RATE) = PAIR(1, 600));
@@ -180,42 +143,6 @@ static void a_node_measures_what_the_rules_need(CB_UNUSED void **unused)
 
 /* ---- symptoms over time ---- */
 
-static void repeat(struct jsm_script *s, unsigned times, const char *script)
-{
-    for (unsigned i = 0; i < times; i++) {
-        jsm_script_run(s, script);
-    }
-}
-
-/* Puts a job that goes before all others, reserves it, and ends the run with `command`. */
-static void run_job(struct jsm_script *s, const char *command, const char *arguments)
-{
-    char line[200];
-    (void)snprintf(line, sizeof(line), "c1> put 0 0 999999 [1]; c2> reserve; +1; c2> %s %u %s",
-                   command, (unsigned)jsm_read_next_id(jsm_script_machine(s)), arguments);
-    jsm_script_run(s, line);
-}
-
-static struct jsm_script *start(const struct cb_policy *policy, unsigned finished_jobs)
-{
-    struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "level 8; +1000");
-    if (policy != NULL) {
-        set(s, policy);
-    }
-    for (unsigned i = 0; i < finished_jobs; i++) {
-        run_job(s, "delete", "");
-    }
-    return s;
-}
-
-#define EXPECT(s, seconds, its_symptom, its_alarm)                                                 \
-    do {                                                                                           \
-        const struct diagnosis d = diagnose(row_after(s, seconds));                                \
-        assert_int_equal(d.symptom, SYMPTOM_##its_symptom);                                        \
-        assert_int_equal(d.alarm, ALARM_##its_alarm);                                              \
-        expect(__LINE__, page.tubes, d.state, d.concern);                                          \
-    } while (0)
 #define HANG "c1> put 0 0 999999 [7]; c2> reserve; " PUT "tick"
 
 static void only_a_rate_a_gate_or_the_order_excuses_a_stall(CB_UNUSED void **unused)
@@ -299,15 +226,6 @@ static void a_worker_that_watches_many_tubes_excuses_them(CB_UNUSED void **unuse
     assert_true(row_after(s, 100)->progress.is_worker_elsewhere);
     EXPECT(s, 100, NONE, NONE);
     jsm_script_destroy(s);
-}
-
-static void pause_group(struct jsm_script *s, uint32_t seconds)
-{
-    const struct cb_command c = {.op = CB_OP_GROUP_PAUSE,
-                                 .tube = cb_span_str("default"),
-                                 .body = cb_span_str("7"),
-                                 .delay = seconds};
-    assert_int_equal(operate(s, c).code, CB_REPLY_DONE);
 }
 
 static void a_closed_group_is_no_backlog_and_hides_none(CB_UNUSED void **unused)
@@ -438,161 +356,6 @@ static void expiry_is_trouble_only_in_the_tube_that_has_lost_the_jobs(CB_UNUSED 
     jsm_script_destroy(s);
 }
 
-/* ---- failures as a flow ---- */
-
-/* Runs a job a second. Each `nth` of them ends with the command, and the others finish. */
-static void
-run_jobs(struct jsm_script *s, unsigned n, unsigned nth, const char *command, const char *arguments)
-{
-    for (unsigned i = 1; i <= n; i++) {
-        bool is_odd = nth != 0 && i % nth == 0;
-        run_job(s, is_odd ? command : "delete", is_odd ? arguments : "");
-    }
-}
-
-static void delayed_releases_are_failures_where_they_were_rare(CB_UNUSED void **unused)
-{
-    for (unsigned were_rare = 0; were_rare < 2; were_rare++) {
-        struct jsm_script *s = start(NULL, 0);
-        run_jobs(s, 500, were_rare ? 0 : 2, "release", "9 9999");
-        for (unsigned i = 0; i < 30; i++) {
-            run_jobs(s, 3, 1, "release", "9 9999");
-            run_job(s, "delete", "");
-        }
-        assert_int_equal(diagnose(row_after(s, 0)).symptom,
-                         were_rare ? SYMPTOM_FAILING : SYMPTOM_NONE);
-        EXPECT(s, 400, NONE, NONE);
-        jsm_script_destroy(s);
-    }
-}
-
-static void retries_of_a_few_jobs_are_no_failing_tube(CB_UNUSED void **unused)
-{
-    struct jsm_script *s = start(NULL, 0);
-    jsm_script_run(s, "c1> put 9 999 99 x");
-    for (unsigned i = 0; i < 30; i++) {
-        jsm_script_run(s,
-                       THRICE("c3> reserve-job 1; c3> error 1 down; c3> release 1 9 999; ") "tick");
-        run_job(s, "delete", "");
-        EXPECT(s, 0, NONE, NONE);
-    }
-    jsm_script_destroy(s);
-}
-
-static void a_framework_that_puts_its_retries_can_be_failing(CB_UNUSED void **unused)
-{
-    struct jsm_script *s = start(NULL, 0);
-    for (unsigned i = 0; i < 12; i++) {
-        char line[200];
-        (void)snprintf(line, sizeof(line),
-                       "c1> put 0 0 9 x; c2> reserve; c1> put 0 99 9 %s; c2> delete %u",
-                       "{\"body\":\"\\\\RedeliveryStamp\"}", 2 * i + 1);
-        jsm_script_run(s, line);
-    }
-    EXPECT(s, 0, FAILING, NONE);
-    jsm_script_destroy(s);
-}
-
-static void failures_are_compared_with_the_earlier_ones(CB_UNUSED void **unused)
-{
-    const struct {
-        unsigned earlier_jobs, earlier_nth, nth;
-        bool is_unusual;
-    } cases[] = {
-        {300, 0, 5, true}, {300, 5, 5, false}, {300, 20, 3, true}, {300, 0, 40, false},
-        {0, 0, 5, false},  {0, 0, 1, true},    {600, 2, 2, false}, {600, 2, 1, true},
-    };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct jsm_script *s = start(NULL, 0);
-        run_jobs(s, cases[i].earlier_jobs, cases[i].earlier_nth, "bury", "0");
-        EXPECT(s, 0, NONE, NONE);
-        run_jobs(s, 120, cases[i].nth, "bury", "0");
-        assert_int_equal(diagnose(row_after(s, 899)).alarms >> ALARM_FAILED & 1,
-                         cases[i].is_unusual);
-        expect(i, row_after(s, 901), IS(FAILED, NOTICE));
-        jsm_script_destroy(s);
-    }
-}
-
-static void a_lasting_incident_becomes_usual_only_after_a_day(CB_UNUSED void **unused)
-{
-    struct jsm_script *s = start(NULL, 300);
-    run_jobs(s, 60, 5, "bury", "0");
-    for (unsigned i = 0; i < 120; i++) {
-        EXPECT(s, 0, FAILED, FAILED);
-        jsm_script_run(s, "+640");
-        run_jobs(s, 60, 5, "bury", "0");
-    }
-    for (unsigned i = 0; i < 10; i++) {
-        jsm_script_run(s, "+640");
-        run_jobs(s, 60, 5, "bury", "0");
-    }
-    EXPECT(s, 0, NONE, NONE);
-    jsm_script_destroy(s);
-}
-
-static void handle(struct jsm_script *s, const char *command, unsigned first, unsigned last)
-{
-    for (unsigned id = first; id <= last; id++) {
-        char line[60];
-        (void)snprintf(line, sizeof(line), "c3> %s %u", command, id);
-        jsm_script_run(s, line);
-    }
-}
-
-static void only_handling_the_new_failures_ends_the_warning_early(CB_UNUSED void **unused)
-{
-    const struct cb_policy *letters =
-        POLICY(KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("dead"));
-    enum { OLD_JOBS = 3, FIRST = OLD_JOBS + 301, LAST = FIRST + 5 };
-    for (unsigned way = 0; way < 4; way++) {
-        struct jsm_script *s = start(way < 2 ? letters : POLICY(KEY(MAX_ATTEMPTS) = N(1)), 0);
-        run_jobs(s, OLD_JOBS, 1, "release", "0 0");
-        run_jobs(s, 300, 0, "", "");
-        run_jobs(s, 9, 1, "release", "0 0");
-        handle(s, "delete", 2, OLD_JOBS);
-        run_jobs(s, 200, 0, "", "");
-        handle(s, "delete", LAST + 1, LAST + 3);
-        handle(s, "delete", FIRST, LAST - 1);
-        EXPECT(s, 0, FAILED, FAILED);
-        if (way == 0) { /* a worker of the dead-letter tube */
-            handle(s, "reserve-job", LAST, LAST);
-        }
-        handle(s, way == 2 ? "kick-job" : "delete", LAST, LAST);
-        assert_int_equal(diagnose(row_after(s, 0)).alarm, way == 0 ? ALARM_FAILED : ALARM_NONE);
-        jsm_script_destroy(s);
-    }
-}
-
-static void a_worker_that_buries_while_it_works_has_no_failures(CB_UNUSED void **unused)
-{
-    struct jsm_script *s = start(NULL, 0);
-    for (unsigned id = 1; id <= 400; id++) {
-        run_job(s, "bury", "0");
-        EXPECT(s, 0, NONE, NONE);
-        handle(s, "delete", id, id);
-    }
-    jsm_script_destroy(s);
-}
-
-static void releases_under_backoff_are_no_loop(CB_UNUSED void **unused)
-{
-    const struct {
-        unsigned state, concern;
-        const struct cb_policy *policy;
-    } cases[] = {
-        {IS(RETRYING, NORMAL), POLICY(KEY(BACKOFF) = PAIR(9, 9), KEY(MAX_ATTEMPTS) = N(20))},
-        {IS(RETRYING, NOTICE), POLICY(KEY(BACKOFF) = PAIR(9, 9))},
-        {IS(LOOPING, TROUBLE), POLICY(KEY(MAX_ATTEMPTS) = N(20))},
-    };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct jsm_script *s = start(cases[i].policy, 0);
-        jsm_script_run(s, PUT FAILS("0") "c2> release 1 0 0");
-        expect(i, row_after(s, 0), cases[i].state, cases[i].concern);
-        jsm_script_destroy(s);
-    }
-}
-
 static void the_most_serious_trouble_comes_first(CB_UNUSED void **unused)
 {
     struct wire_tube_row rows[] = {{NAME("a"), .ready = 1, .pause_left_ms = 9000},
@@ -647,14 +410,6 @@ int main(void)
         cmocka_unit_test(rare_failures_count_until_a_job_finishes),
         cmocka_unit_test(a_postponed_run_has_neither_finished_nor_failed),
         cmocka_unit_test(expiry_is_trouble_only_in_the_tube_that_has_lost_the_jobs),
-        cmocka_unit_test(delayed_releases_are_failures_where_they_were_rare),
-        cmocka_unit_test(retries_of_a_few_jobs_are_no_failing_tube),
-        cmocka_unit_test(a_framework_that_puts_its_retries_can_be_failing),
-        cmocka_unit_test(failures_are_compared_with_the_earlier_ones),
-        cmocka_unit_test(a_lasting_incident_becomes_usual_only_after_a_day),
-        cmocka_unit_test(only_handling_the_new_failures_ends_the_warning_early),
-        cmocka_unit_test(a_worker_that_buries_while_it_works_has_no_failures),
-        cmocka_unit_test(releases_under_backoff_are_no_loop),
         cmocka_unit_test(the_most_serious_trouble_comes_first),
         cmocka_unit_test(rates_cover_the_last_minute),
     };
