@@ -2,6 +2,7 @@
  * runs with and without a restart after every line. */
 #include "unit/node/jsm/policy_rig.h"
 
+#include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_event.h"
 
 #define ORDERED KEY(GROUP) = TEXT("0"), KEY(ORDERED) = N(1)
@@ -155,6 +156,27 @@ static void a_new_time_or_tube_restarts_the_age(void **state)
     transfer(s, 1, "other");
     jsm_script_run(s, "+2; job 1 age=108");
     assert_int_equal(oldest_s(s, "other"), 2);
+    jsm_script_destroy(s);
+}
+
+static void expect_wait(struct jsm_script *s, const char *tube, uint64_t seconds)
+{
+    struct jsm_tube_view t;
+    assert_true(jsm_read_tube(jsm_script_machine(s), cb_span_str(tube), &t));
+    uint64_t wait_ns = jsm_read_longest_wait_ns(jsm_script_machine(s), t.place, 0);
+    assert_in_range(wait_ns, (seconds - 1) * CB_NS_PER_S, seconds * CB_NS_PER_S);
+}
+
+static void a_new_time_or_tube_restarts_the_wait(void **state)
+{
+    struct jsm_script *s =
+        start(state, POLICY(KEY(MAX_JOBS) = N(9)), "c1> put 5 900 9 a; +100\n c1> move 1 - 0; +20");
+    expect_wait(s, "default", 20);
+    jsm_script_run(s, "c1> move 1 3 -; +10");
+    expect_wait(s, "default", 30);
+    transfer(s, 1, "other");
+    jsm_script_run(s, "+5");
+    expect_wait(s, "other", 5);
     jsm_script_destroy(s);
 }
 
@@ -322,6 +344,7 @@ int main(void)
         BOTH(a_namespace_hides_other_jobs),
         BOTH(a_new_time_or_tube_restarts_expire),
         BOTH(a_new_time_or_tube_restarts_the_age),
+        BOTH(a_new_time_or_tube_restarts_the_wait),
         BOTH(a_job_keeps_its_place_in_an_ordered_group),
         BOTH(a_job_keeps_its_key_and_group_and_gains_none),
         BOTH(no_move_deletes_a_job_or_meets_a_cap),
