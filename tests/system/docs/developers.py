@@ -13,7 +13,7 @@
 # runs: docs/applications/moving.md
 # runs: docs/applications/history.md
 # runs: docs/applications/testing.md
-# runs: docs/applications/laravel.md#install:2 #groups:1,2 #retries:1,2 #dispatch-many-jobs #schedules
+# runs: docs/applications/laravel.md#install:2 #groups:1,2 #retries:1,2 #dispatch-many-jobs #move-a-job #schedules
 # runs: docs/applications/laravel.md#without-the-package
 # runs: docs/applications/rails.md
 # runs: docs/applications/symfony.md
