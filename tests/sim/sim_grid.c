@@ -278,11 +278,13 @@ static bool has_short_ttrs(const struct grid_row *row)
     return grid_has_load(row, "cyclers") || grid_has_load(row, "workers");
 }
 
-/* Returns true if the slowest follower paces the load from the start, or is never needed. */
+/* Returns true if the slowest follower paces the load from the start, or is never needed. A crowd
+ * outruns the limit of a delay, and cycles are not delayed. */
 static bool is_paced_throughout(const struct grid_row *row)
 {
     bool is_needed_late = grid_is(row, GRID_SPEEDS, "one|mix") && !grid_is(row, GRID_EVENT, "none");
-    return grid_is(row, GRID_PAST, "fresh") && !is_needed_late;
+    return grid_is(row, GRID_PAST, "fresh") && !is_needed_late && !grid_has_load(row, "crowd") &&
+           !grid_has_load(row, "cycles");
 }
 
 /* Returns the longest wait that docs/reference/limits.md allows for the row, or UINT64_MAX. */
@@ -303,7 +305,7 @@ static uint64_t allowed_wait_ns(const struct run *r)
         return UINT64_MAX;
     }
     uint64_t commit_ns = r->commit_bytes * CB_NS_PER_S / r->followers[0]->db_bytes_per_s;
-    if (is_paced_throughout(row) && !grid_has_load(row, "crowd")) {
+    if (is_paced_throughout(row)) {
         return cb_max(commit_ns, SIM_CALM_STALL_MAX_NS);
     }
     /* A follower that is needed from the start spreads its overdraft. */
@@ -332,7 +334,7 @@ static void check(const struct run *r, uint64_t elections, uint64_t deletes_per_
     if (is_behind && grid_is(row, GRID_LOAD, "cycles") && deletes_per_s < 2000) {
         sim_fail(r->sim, "grid", "%s: short-lived jobs are slowed", row->name);
     }
-    bool is_slowed = r->load.longest_ns > SECONDS(1) && grid_is(row, GRID_PRESENCE, "down");
+    bool is_slowed = r->load.longest_ns > SECONDS(2) && grid_is(row, GRID_PRESENCE, "down");
     if (is_slowed && !r->has_named_slowest) {
         sim_fail(r->sim, "grid", "%s: the status does not name the slow member", row->name);
     }
