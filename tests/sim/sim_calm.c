@@ -12,7 +12,6 @@
 #include "sim/sim_grid.h"
 #include "sim/sim_lasting.h"
 
-#define OVERDRAFT_TTR_MIN_S 30 /* docs/reference/limits.md */
 #define LOOK_NS (20 * CB_NS_PER_MS)
 /* The part of its session's timeout after which a proxy closes its clients (design D3), less what
  * its clock may drift. */
@@ -133,8 +132,7 @@ static uint32_t core_of(struct sim *s, const struct sim_proxy *p)
  * an earlier release, it has no overdraft. */
 static bool is_backlog_full(const struct sim_node *n)
 {
-    uint32_t ttr_s = n->core->pace.ttr.seconds;
-    bool has_overdraft = !n->is_old && (ttr_s == 0 || ttr_s >= OVERDRAFT_TTR_MIN_S);
+    bool has_overdraft = !n->is_old && !n->core->pace.has_short_ttrs;
     return replica_deferred_bytes(n->replica) >
            (1U + has_overdraft) * sim_flood_deferred_max(n->sim);
 }

@@ -80,11 +80,12 @@ static void await_replies(struct sim *s, const uint64_t *replies_due)
 }
 
 /* Priorities and delays are random, so that a drain changes scattered records. */
-static void fill(struct grid_load *load, const char *tube, bool is_delayed, unsigned ttr)
+static void
+fill(struct grid_load *load, const char *tube, uint64_t jobs, bool is_delayed, unsigned ttr)
 {
     enum { BATCH = 1000 };
     struct sim *s = load->sim;
-    for (uint64_t done = 0; done < s->options.grid.jobs; done += BATCH) {
+    for (uint64_t done = 0; done < jobs; done += BATCH) {
         struct cb_buf out = CB_BUF_NULL;
         cb_buf_printf(&out, "use %s\r\n", tube);
         for (int i = 0; i < BATCH; i++) {
@@ -176,6 +177,10 @@ static void play_past(struct run *r)
         kill_member(slow);
         await_replies(s, kick(r, "missed"));
         run_for(s, SECONDS(4));
+        if (grid_has_load(r->row, "tight")) { /* the follower's state will lack their jobs */
+            fill(&r->load, "tight", 1000, false, 3);
+            grid_start(&r->load, GRID_WORKER, "tight", 30, 2500, SECONDS(2));
+        }
         set_speeds(r, r->n_followers);
         slow->stays_down = false;
         sim_node_boot(slow);
@@ -249,7 +254,7 @@ static uint64_t start_clients(struct run *r)
         grid_start(load, GRID_CYCLER, "cycle", 3000, 60, SECONDS(1));
     }
     if (grid_has_load(row, "workers")) {
-        grid_start(load, GRID_WORKER, "short", 3000, 0, SECONDS(1));
+        grid_start(load, GRID_WORKER, "short", 3000, 1000, SECONDS(1));
     }
     if (!grid_has_load(row, "puts")) {
         return SECONDS(30);
@@ -409,10 +414,10 @@ void sim_grid_run(struct sim *s)
     struct grid_row *rows = grid_rows_take(s->options.grid.rows, &n);
     cb_map_init(&r.load.runs);
     run_for(s, SECONDS(8));
-    fill(&r.load, "mail", false, 600);
-    fill(&r.load, "short", false, 3);
-    fill(&r.load, "later", true, 600);
-    fill(&r.load, "missed", true, 600);
+    fill(&r.load, "mail", s->options.grid.jobs, false, 600);
+    fill(&r.load, "short", s->options.grid.jobs, false, 3);
+    fill(&r.load, "later", s->options.grid.jobs, true, 600);
+    fill(&r.load, "missed", s->options.grid.jobs, true, 600);
     run_for(s, SECONDS(5));
     size_t failed = 0;
     for (r.row = rows; r.row < rows + n; r.row++) {

@@ -73,6 +73,7 @@ static uint64_t pause_ns(const struct client *c)
     case GRID_PRODUCER:
         return sim_between(c->load->sim, MILLIS(200), MILLIS(300));
     case GRID_WORKER:
+        return c->n_deletes > 0 ? MILLIS(c->parameter) : 0;
     case GRID_CYCLER:
         return c->n_deletes > 0 ? SECONDS(1) : 0;
     case GRID_ONE_PUT:

@@ -12,8 +12,8 @@ enum grid_habit {
     GRID_PRODUCER, /* puts 30 kB, four times a second */
     GRID_ONE_PUT,  /* puts `parameter` bytes once */
     GRID_DRAINER,  /* reserves 250 jobs in one write, and deletes them in the next */
-    GRID_WORKER,   /* reserves a job, and deletes it a second later */
-    GRID_CYCLER,   /* the same, after it has put a job whose TTR is `parameter` */
+    GRID_WORKER,   /* reserves a job, and deletes it `parameter` ms later */
+    GRID_CYCLER,   /* puts a job whose TTR is `parameter`, and works for a second */
     GRID_HABITS
 };
 

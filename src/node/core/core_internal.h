@@ -13,7 +13,6 @@
 #include "common/base/cb_math.h"
 #include "common/sys/cb_recovery.h"
 #include "node/core/core.h"
-#include "node/core/core_pace.h"
 #include "node/entry/entry_decoder.h"
 
 /* The longest sentence for the operator. */
@@ -41,7 +40,8 @@ struct core_pace {
     uint64_t acked_ns; /* as in pace_follower */
     uint64_t timer_ns; /* of CORE_TIMER_PACE */
     uint64_t busy_until_ns;
-    struct pace_ttr ttr;
+    uint64_t short_ttrs_until_ns;
+    bool has_short_ttrs;                 /* when the last entry arrived, or later */
     uint64_t slow_member, slow_until_ns; /* for core_slow_database */
 };
 
@@ -202,6 +202,8 @@ void core_flush_redate(struct core *c, const struct prop_clock_word *clock);
 
 /* ---- core_pace.c ---- */
 
+/* Notes that a job with this TTR is in use. */
+void core_pace_note_ttr(struct core *c, uint32_t ttr_s);
 /* Notes whose database slows the cluster. The health table must be current. */
 void core_pace_check(struct core *c);
 /* As in replica_events; `data` is the core. */

@@ -31,6 +31,9 @@ static void on_apply(void *data, const struct replica_entry *e)
     histogram_add(&c->apply_times, took_ns);
     cb_trace("apply", took_ns);
     core_flush_applied(c, e->index, e->term, e->live);
+    if (jsm_read_work(c->machine).ttr_min_s != 0) {
+        core_pace_note_ttr(c, jsm_read_work(c->machine).ttr_min_s);
+    }
     core_digest_note(c);
     if (c->watch != NULL) {
         c->watch(c->watch_data, e, c->machine);

@@ -9,10 +9,11 @@
 #define CHANGES_PER_JOB (2 * 4)
 /* The overdraft lasts for this many commits. */
 #define OVERDRAFT_COMMITS 7
-/* A job's reserve and its delete both wait, and its TTR runs meanwhile. Below these TTRs, delays
- * for changed jobs and for the overdraft would make more jobs run twice than one long stop does. */
-#define CHANGES_TTR_MIN_S 10
-#define OVERDRAFT_TTR_MIN_S 30
+/* A job's reserve and its delete both wait, and its TTR runs meanwhile. Below this TTR, delays make
+ * more jobs run twice than one long stop does. */
+#define TTR_MIN_S 30
+/* A short TTR counts for its own length, and at least for a few status exchanges. */
+#define TTR_COUNTS_MIN_S 3
 /* Shorter delays add up, because timers count in milliseconds. */
 #define TIMER_STEP_NS CB_NS_PER_MS
 /* A follower reports that it is busy for this long after it has delayed an acknowledgement. */
@@ -23,21 +24,6 @@
 
 /* ---- a follower's acknowledgements ---- */
 
-/* A TTR counts for its own length, because other jobs like that one are probably reserved. */
-struct pace_ttr pace_note_ttr(struct pace_ttr shortest, uint32_t seconds, uint64_t now_ns)
-{
-    seconds = (uint32_t)cb_max(seconds, 1);
-    if (seconds <= shortest.seconds || now_ns >= shortest.until_ns) {
-        return (struct pace_ttr){seconds, now_ns + seconds * CB_NS_PER_S};
-    }
-    return shortest;
-}
-
-static bool ttr_allows(const struct pace_follower *f, uint32_t min_s)
-{
-    return f->ttr_s == 0 || f->ttr_s >= min_s;
-}
-
 /* Returns `ns * part / whole` without an overflow. */
 static uint64_t share_ns(uint64_t ns, uint64_t part, uint64_t whole)
 {
@@ -47,11 +33,11 @@ static uint64_t share_ns(uint64_t ns, uint64_t part, uint64_t whole)
 
 uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ack, uint64_t now_ns)
 {
-    if (f->excess > (ttr_allows(f, OVERDRAFT_TTR_MIN_S) ? f->overdraft : 0)) {
+    if (f->excess > (f->has_short_ttrs ? 0 : f->overdraft)) {
         return PACE_NEVER;
     }
     uint64_t due_ns = 0;
-    if (ack->is_awaited && ttr_allows(f, CHANGES_TTR_MIN_S)) {
+    if (ack->is_awaited && !f->has_short_ttrs) {
         uint64_t latest_ns =
             now_ns + cb_excess(REPLICA_ACK_DELAY_MAX_MS, ack->age_ms) * CB_NS_PER_MS;
         uint64_t delay_ns = share_ns(f->commit_ns, CHANGES_PER_JOB * ack->weight, f->changes_max);
@@ -64,6 +50,15 @@ uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ac
     return due_ns;
 }
 
+void core_pace_note_ttr(struct core *c, uint32_t ttr_s)
+{
+    if (ttr_s < TTR_MIN_S) {
+        uint64_t until_ns = core_now(c) + cb_max(ttr_s, TTR_COUNTS_MIN_S) * CB_NS_PER_S;
+        c->pace.short_ttrs_until_ns = cb_max(c->pace.short_ttrs_until_ns, until_ns);
+        c->pace.has_short_ttrs = true;
+    }
+}
+
 static bool is_falling_behind(const struct core *c)
 {
     const struct core_flushes *s = &c->flushes;
@@ -73,17 +68,17 @@ static bool is_falling_behind(const struct core *c)
 
 /* Returns true if the command changes a job that the database has. That dirties a page, however few
  * bytes the command has. A job that is put and deleted between two commits costs nothing. */
-static bool weigh_command(struct core *c, const struct cb_command *command, uint64_t now_ns)
+static bool weigh_command(struct core *c, const struct cb_command *command)
 {
     struct jsm_job_view job;
     if (cb_op_is_put(command->op)) {
-        c->pace.ttr = pace_note_ttr(c->pace.ttr, command->ttr, now_ns);
+        core_pace_note_ttr(c, command->ttr);
         return false;
     }
     if (command->id == 0 || !jsm_read_job(c->machine, command->id, &job)) {
         return false;
     }
-    c->pace.ttr = pace_note_ttr(c->pace.ttr, job.ttr, now_ns);
+    core_pace_note_ttr(c, job.ttr);
     return job.id < c->flushes.stored_below;
 }
 
@@ -95,10 +90,11 @@ uint64_t core_pace_weigh(void *data, struct cb_span bytes)
     if (!is_falling_behind(c) || entry_decode(&c->decoder, bytes, &header, &entry) != ENTRY_OK) {
         return 0;
     }
-    uint64_t now_ns = core_now(c);
+    /* Only an entry ends that state: during a stop no job is used, but the same workers wait. */
+    c->pace.has_short_ttrs = core_now(c) < c->pace.short_ttrs_until_ns;
     uint64_t jobs = 0;
     for (const struct jsm_item *item = entry.items; item < entry.items + entry.n_items; item++) {
-        jobs += item->kind == JSM_ITEM_REQUEST && weigh_command(c, &item->command, now_ns);
+        jobs += item->kind == JSM_ITEM_REQUEST && weigh_command(c, &item->command);
     }
     return jobs;
 }
@@ -115,7 +111,7 @@ bool core_pace_may_ack(void *data, const struct replica_ack *ack)
         .excess = cb_max(cb_excess(replica_deferred_bytes(c->replica), limit), ack->log_excess),
         .overdraft = c->config.deferred_max != 0 ? limit : c->memory.overdraft,
         .acked_ns = c->pace.acked_ns,
-        .ttr_s = c->pace.ttr.seconds,
+        .has_short_ttrs = c->pace.has_short_ttrs,
     };
     uint64_t due_ns = pace_ack_ns(&follower, ack, now_ns);
     if (due_ns < now_ns + TIMER_STEP_NS) {

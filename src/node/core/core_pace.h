@@ -11,23 +11,15 @@
 
 #define PACE_NEVER UINT64_MAX
 
-/* The shortest TTR among the jobs that clients have lately put or finished. Zeroed: none. */
-struct pace_ttr {
-    uint32_t seconds;
-    uint64_t until_ns;
-};
-
 struct pace_follower {
     uint64_t commit_ns;   /* how long the last or the running commit took, whichever is longer */
     uint64_t changes_max; /* of one commit */
     uint64_t excess;      /* bytes by which the backlog or the log exceeds its limit */
     uint64_t overdraft;   /* the highest excess */
     uint64_t acked_ns;    /* when the previous acknowledgement was due */
-    uint32_t ttr_s;       /* as pace_ttr */
+    bool has_short_ttrs;  /* such jobs were lately put, reserved or finished */
 };
 
-/* Returns `shortest` after a command for a job with that TTR. */
-struct pace_ttr pace_note_ttr(struct pace_ttr shortest, uint32_t seconds, uint64_t now_ns);
 /* Returns when the follower may send the acknowledgement, or PACE_NEVER. Its weight is the number
  * of stored jobs that it changes. */
 uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ack, uint64_t now_ns);

@@ -50,26 +50,10 @@ static void short_ttrs_rule_out_delays(void **state)
     (void)state;
     struct pace_follower f = slow;
     const struct replica_ack ack = {.is_awaited = true, .weight = 100};
-    f.ttr_s = 9;
+    f.has_short_ttrs = true;
     assert_int_equal(delay_ms(f, ack), 0);
-    f.ttr_s = 10;
-    assert_int_equal(delay_ms(f, ack), 800);
     f.excess = 1;
-    f.ttr_s = 29;
     assert_int_equal(delay_ms(f, ack), PACE_NEVER);
-    f.ttr_s = 30;
-    assert_int_equal(delay_ms(f, ack), 800);
-}
-
-static void a_ttr_counts_for_its_own_length(void **state)
-{
-    (void)state;
-    struct pace_ttr t = pace_note_ttr((struct pace_ttr){0}, 60, NOW);
-    t = pace_note_ttr(t, 3, NOW);
-    t = pace_note_ttr(t, 60, NOW + 2999 * MS);
-    assert_int_equal(t.seconds, 3);
-    assert_int_equal(pace_note_ttr(t, 60, NOW + 3000 * MS).seconds, 60);
-    assert_int_equal(pace_note_ttr(t, 0, NOW).seconds, 1); /* as for a put */
 }
 
 static int init(void **state)
@@ -145,6 +129,54 @@ static void a_delay_sets_a_timer_and_is_reported_as_busy(void **state)
     assert_false(r->replica.is_busy);
 }
 
+/* Returns true if the delete of a stored job that arrives now is delayed. */
+static bool delays(struct core_rig *r)
+{
+    struct replica_ack ack = {.is_awaited = true, .weight = 1000000 * weigh_delete(r, 1)};
+    assert_true(r->events.may_ack(r->events.data, &(struct replica_ack){0}));
+    return !r->events.may_ack(r->events.data, &ack);
+}
+
+static void a_short_ttr_counts_for_its_own_length(void **state)
+{
+    struct core_rig *r = *state;
+    begin_slow_commit(r);
+    r->replica.deferred_bytes = 1;
+    (void)weigh(r, (struct cb_command){.op = CB_OP_PUT, .ttr = 30, .body = cb_span_str("x")});
+    assert_true(delays(r));
+    (void)weigh(r, (struct cb_command){.op = CB_OP_PUT, .ttr = 29, .body = cb_span_str("x")});
+    r->mono_ns += 28 * CB_NS_PER_S;
+    assert_false(delays(r));
+    r->mono_ns += CB_NS_PER_S;
+    assert_true(delays(r));
+}
+
+/* A follower's own state lacks the jobs that were put within its backlog. */
+static void the_leader_reports_the_short_ttrs_that_it_grants(void **state)
+{
+    struct core_rig *r = *state;
+    begin_slow_commit(r);
+    core_rig_role(r, REPLICA_FOLLOWER);
+    r->replica.deferred_bytes = 1;
+    core_heard(r->core, 3, &(struct core_word){.has_short_ttrs = true}, 0);
+    assert_true(delays(r));
+    core_heard(r->core, 1, &(struct core_word){.has_short_ttrs = true}, 0);
+    assert_false(delays(r));
+    r->mono_ns += 10 * CB_NS_PER_S;
+    const struct cb_command commands[] = {
+        {.op = CB_OP_PUT, .conn = 1, .ttr = 5, .body = cb_span_str("x")},
+        {.op = CB_OP_RESERVE_JOB, .conn = 1, .id = 3}};
+    for (size_t i = 0; i < 2; i++) {
+        const struct jsm_item item = {.kind = JSM_ITEM_REQUEST,
+                                      .session = 1,
+                                      .number = ++r->requests,
+                                      .command = commands[i]};
+        assert_false(core_rig_word(r).has_short_ttrs);
+        core_rig_apply(r, core_rig_entry(r, &item, 1), true);
+    }
+    assert_true(core_rig_word(r).has_short_ttrs);
+}
+
 static void run(struct core_rig *r, unsigned ms)
 {
     for (unsigned i = 0; i < ms / 100; i++) {
@@ -200,9 +232,10 @@ int main(void)
         cmocka_unit_test(changed_jobs_are_delayed_up_to_a_limit),
         cmocka_unit_test(the_overdraft_is_spread_over_several_commits),
         cmocka_unit_test(short_ttrs_rule_out_delays),
-        cmocka_unit_test(a_ttr_counts_for_its_own_length),
         TEST(only_stored_jobs_count_and_only_behind_a_commit),
         TEST(a_delay_sets_a_timer_and_is_reported_as_busy),
+        TEST(a_short_ttr_counts_for_its_own_length),
+        TEST(the_leader_reports_the_short_ttrs_that_it_grants),
         TEST(a_leader_names_the_follower_that_sets_the_pace),
         TEST(a_handover_waits_for_a_busy_successor),
     };
