@@ -318,6 +318,16 @@ static uint64_t allowed_wait_ns(const struct run *r)
                                                : UINT64_MAX;
 }
 
+/* A single stop finds nearly all workers at their deletes, which still succeed. A commit of the
+ * leader's own database can use up the slack of a tight worker. */
+static uint64_t allowed_reruns(const struct grid_row *row)
+{
+    if (grid_has_load(row, "puts")) {
+        return 300;
+    }
+    return grid_has_load(row, "tight") ? 3 : 0;
+}
+
 static void check(const struct run *r, uint64_t elections, uint64_t deletes_per_s)
 {
     const struct grid_row *row = r->row;
@@ -330,10 +340,9 @@ static void check(const struct run *r, uint64_t elections, uint64_t deletes_per_
     if (elections > 0 && (stops_when_paced || grid_is(row, GRID_EVENT, "none|minority"))) {
         sim_fail(r->sim, "grid", "%s: there is an election", row->name);
     }
-    /* If the follower has a backlog throughout, the leader never waits for it. A single stop then
-     * finds nearly all workers at their deletes, which still succeed. */
+    /* If the follower has a backlog throughout, the leader never waits for it. */
     bool is_behind = grid_is(row, GRID_PRESENCE, "down") && grid_is(row, GRID_PAST, "missed");
-    if (is_behind && r->load.ran_twice > (grid_has_load(row, "puts") ? 300 : 0)) {
+    if (is_behind && r->load.ran_twice > allowed_reruns(row)) {
         sim_fail(r->sim, "grid", "%s: %" PRIu64 " jobs run twice", row->name, r->load.ran_twice);
     }
     if (is_behind && grid_is(row, GRID_LOAD, "cycles") && deletes_per_s < 2000) {
