@@ -299,6 +299,9 @@ static uint64_t allowed_wait_ns(const struct run *r)
     if (grid_is(row, GRID_RELEASES, "old-followers")) {
         return UINT64_MAX;
     }
+    if (grid_is(row, GRID_LOAD, "crowd")) { /* the leader's wait, and a full pipeline's delays */
+        return MILLIS(CB_DISK_STALLED_MS + 2 * REPLICA_ACK_DELAY_MAX_MS);
+    }
     if (!grid_has_load(row, "puts") && !grid_has_load(row, "drain") &&
         !grid_has_load(row, "kick")) {
         return SIM_CALM_STALL_MAX_NS; /* all of it fits into the backlog */
