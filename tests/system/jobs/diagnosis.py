@@ -176,7 +176,8 @@ def await_all(what, wanted, tool, page, began):
         in_tool = {name: ("full" if d["full"] else (d["state"] or d["symptom"]).replace("_", " "), d["concern"],
                           d["facts"]) for name, d in diagnoses(tool).items()}
         on_page = dict(page.value("[...document.querySelectorAll('#tube-rows small:not(:empty)')]"
-                                  ".map(e => [e.closest('tr').dataset.key, [e.textContent, e.className, e.title]])"))
+                                  ".map(e => [e.closest('tr').dataset.key, [e.textContent.split(', ').at(-1), "
+                                  "e.className, e.title]])"))
         wrong = {name: got for name, want in wanted.items() for got in (in_tool.get(name), on_page.get(name))
                  if not (tuple(got[:2]) == want[:2] and want[2] in got[2] if got and want else got == want)}
         check(time.monotonic() < began + DEADLINE_S, f"{what}: {wrong}")
