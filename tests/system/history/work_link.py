@@ -235,6 +235,21 @@ def the_reader_makes_way_for_a_command(options):
         in_some_round("a frozen reader", options, lambda rig: play(rig, is_low_at_start))
 
 
+def a_lack_of_memory_kills_the_reader_first(options):
+    def adjustment(pid):
+        return int(pathlib.Path(f"/proc/{pid}/oom_score_adj").read_text())
+
+    def play(rig):
+        process = rig.work("true")
+        if not (held := rig.hold_reader(process)):
+            return False
+        equal(adjustment(held[1]), 1000, "the reader's oom_score_adj")
+        equal(adjustment(process.pid), adjustment("self"), "the worker's oom_score_adj")
+        return True
+
+    in_some_round("a frozen reader", options, play)
+
+
 @testing.long
 def a_limit_runs_from_its_request(options):
     with Rig(options) as rig:
@@ -257,4 +272,5 @@ if __name__ == "__main__":
     testing.main([output_is_read_while_the_server_is_silent, a_stop_does_not_wait_for_the_start,
                   a_stop_waits_for_a_slow_body, it_tries_each_address, it_follows_a_name,
                   it_waits_for_a_busy_unix_socket, the_reader_delays_no_job_and_dies_with_the_worker,
-                  the_reader_makes_way_for_a_command, a_limit_runs_from_its_request])
+                  the_reader_makes_way_for_a_command, a_lack_of_memory_kills_the_reader_first,
+                  a_limit_runs_from_its_request])

@@ -1,6 +1,7 @@
 #include "ctl/cmd/work/work_policy.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -104,10 +105,23 @@ static bool limits_attempts(const struct work_policy_query *q)
     return is_limited;
 }
 
+/* The reader shares a memory limit with the first jobs, and is the only process that they can
+ * spare. Once it is not dumpable, only root can open this file. */
+static void prefer_for_oom_kill(void)
+{
+    static const char highest[] = "1000";
+    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)!write(fd, highest, sizeof(highest) - 1);
+        (void)close(fd);
+    }
+}
+
 /* Makes a failure of this process silent, and ends it if it hangs. */
 static void confine_reader(pid_t worker)
 {
     sigset_t none;
+    prefer_for_oom_kill();
     (void)prctl(PR_SET_DUMPABLE, 0);
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != worker || freopen("/dev/null", "w", stderr) == NULL) {
