@@ -138,6 +138,11 @@ static void stop_leader(struct run *r)
 {
     struct sim *s = r->sim;
     struct sim_node *n = r->leader;
+    /* The worst moment is just after a follower has begun to delay an entry. */
+    for (int i = 0, waits = 0; i < 300 && waits != 5; i++) {
+        waits = replica_backlog(n->replica) > 0 ? waits + 1 : 0;
+        run_for(s, MILLIS(10));
+    }
     uint64_t end_ns = sim_now(s) + STOP_NS;
     fake_at(&n->fake->process, sim_now(s), on_stop, sim_drop_nothing, n->core);
     while (core_view(n->core)->role == REPLICA_LEADER &&
@@ -205,6 +210,16 @@ static uint64_t elapsed_ns(const struct run *r)
     return sim_now(r->sim) - r->began_ns;
 }
 
+static void check_unneeded_follower(const struct run *r)
+{
+    const struct health_table *t = core_health(r->leader->core);
+    uint64_t match = health_row_of(t, r->followers[0]->id)->progress.match_index;
+    if (grid_is(r->row, GRID_PRESENCE, "up") && grid_is(r->row, GRID_SPEEDS, "one") &&
+        grid_is(r->row, GRID_LOAD, "drain") && match + 20 < t->commit_index) {
+        sim_fail(r->sim, "grid", "%s: a follower that is not needed delays entries", r->row->name);
+    }
+}
+
 static void tick(struct run *r)
 {
     uint64_t before_ns = elapsed_ns(r);
@@ -217,6 +232,7 @@ static void tick(struct run *r)
     if (before_ns >= EVENT_NS || elapsed_ns(r) < EVENT_NS) {
         return;
     }
+    check_unneeded_follower(r);
     if (grid_is(r->row, GRID_EVENT, "kill")) {
         kill_member(r->leader);
     } else if (grid_is(r->row, GRID_EVENT, "stop")) {
@@ -265,14 +281,14 @@ static uint64_t start_clients(struct run *r)
     return grid_is(row, GRID_LOAD, "puts") ? 0 : SECONDS(15);
 }
 
-/* Replaces the drain by 60 MB of puts, or as many as 55 s allow. Returns their rate. */
+/* Replaces the drain by 60 MB of puts, and returns their rate. A rule that only postpones a stop
+ * must not gain, so they continue until the row ends. */
 static uint64_t produce(struct run *r)
 {
     uint64_t from_ns = elapsed_ns(r);
     r->load.is_active[GRID_DRAINER] = false;
     grid_start(&r->load, GRID_PRODUCER, "reports", 40, 0, MILLIS(250));
-    while (elapsed_ns(r) < from_ns + SECONDS(55) &&
-           (r->load.produced < 2000 || elapsed_ns(r) < SECONDS(20))) {
+    while (elapsed_ns(r) < END_NS && (r->load.produced < 2000 || elapsed_ns(r) < SECONDS(20))) {
         tick(r);
     }
     return r->load.produced * CB_NS_PER_S / (elapsed_ns(r) - from_ns);
@@ -299,26 +315,26 @@ static uint64_t allowed_wait_ns(const struct run *r)
     if (grid_is(row, GRID_RELEASES, "old-followers")) {
         return UINT64_MAX;
     }
-    if (grid_is(row, GRID_LOAD, "crowd")) { /* the leader's wait, and a full pipeline's delays */
+    if (grid_is(row, GRID_LOAD, "crowd") &&
+        grid_is(row, GRID_EVENT, "none")) { /* the leader's wait, and a full pipeline's delays */
         return MILLIS(CB_DISK_STALLED_MS + 2 * REPLICA_ACK_DELAY_MAX_MS);
     }
-    if (!grid_has_load(row, "puts") && !grid_has_load(row, "drain") &&
-        !grid_has_load(row, "kick")) {
-        return SIM_CALM_STALL_MAX_NS; /* all of it fits into the backlog */
+    uint64_t commit_ns = r->commit_bytes * CB_NS_PER_S / r->followers[0]->db_bytes_per_s;
+    uint64_t bound_ns = cb_max(commit_ns, SIM_CALM_STALL_MAX_NS);
+    if (!grid_has_load(row, "puts")) { /* all of it fits into the backlog */
+        bool loses_leader = grid_is(row, GRID_EVENT, "kill|stop");
+        return loses_leader ? bound_ns : SIM_CALM_STALL_MAX_NS;
     }
-    if (grid_is(row, GRID_SPEEDS, "hung")) {
-        return grid_has_load(row, "puts") ? UINT64_MAX : SIM_CALM_STALL_MAX_NS;
-    }
-    if (has_short_ttrs(row) && grid_has_load(row, "puts")) {
+    if (grid_is(row, GRID_SPEEDS, "hung") || has_short_ttrs(row)) {
         return UINT64_MAX;
     }
-    uint64_t commit_ns = r->commit_bytes * CB_NS_PER_S / r->followers[0]->db_bytes_per_s;
     if (is_paced_throughout(row)) {
-        return cb_max(commit_ns, SIM_CALM_STALL_MAX_NS);
+        return bound_ns;
     }
-    /* A follower that is needed from the start spreads its overdraft. */
-    return grid_is(row, GRID_PRESENCE, "down") ? 2 * cb_max(commit_ns, SIM_CALM_STALL_MAX_NS)
-                                               : UINT64_MAX;
+    /* The overdraft covers a missed kick, which is seven commits. */
+    bool is_covered = grid_is(row, GRID_PRESENCE, "down") && grid_is(row, GRID_PAST, "missed") &&
+                      grid_is(row, GRID_LOAD, "puts");
+    return is_covered ? 2 * bound_ns : UINT64_MAX;
 }
 
 /* A single stop finds nearly all workers at their deletes, which still succeed. A commit of the
@@ -338,9 +354,7 @@ static void check(const struct run *r, uint64_t elections, uint64_t deletes_per_
         sim_fail(r->sim, "grid", "%s: a lone put waits %" PRIu64 " ms", row->name,
                  r->load.longest_ns / CB_NS_PER_MS);
     }
-    bool stops_when_paced = grid_is(row, GRID_EVENT, "stop") &&
-                            grid_is(row, GRID_SPEEDS, "x3|x10") && is_paced_throughout(row);
-    if (elections > 0 && (stops_when_paced || grid_is(row, GRID_EVENT, "none|minority"))) {
+    if (elections > 0 && !grid_is(row, GRID_EVENT, "kill")) {
         sim_fail(r->sim, "grid", "%s: there is an election", row->name);
     }
     /* If the follower has a backlog throughout, the leader never waits for it. */

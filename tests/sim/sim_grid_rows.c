@@ -22,6 +22,8 @@ static const char *const families[][GRID_COLUMNS] = {
     {"3", "down", "x10|hung", "fresh|missed|lagged", BURSTS "|" SHORT_TTRS, "none", "new"},
     {"3", "down", "x10", "fresh|missed", "cycles|cycles+puts", "none", "new"},
     {"3", "down", "x10", "missed", "tight+drain", "none", "new"},
+    {"3", "up", "one", "fresh", "cycles+drain", "minority", "new"},
+    {"3", "up", "x10", "fresh", "crowd", "stop", "new"},
     {"3", "down", "x3|x10", "lagged", "puts", "none", "new"},
     {"3", "up", "x1|x10", "fresh", "cyclers|workers|cyclers+drain|crowd", "none", "new"},
     {"3", "down", "x3|x10|hung", "fresh|missed", "crowd|crowd+puts", "none", "new"},
