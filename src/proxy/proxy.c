@@ -335,6 +335,7 @@ static void serve(struct proxy *p)
         .server = p->server,
         .engine = p->cluster.engine,
         .generated_name = p->options->name == NULL ? p->identity.name : NULL,
+        .unsaved_name = p->identity.unsaved_name,
         .is_migrating = p->migrate != NULL,
         .serves_until_finished = cb_installation_own() == CB_INSTALLATION_SERVE,
     };

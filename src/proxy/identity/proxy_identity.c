@@ -227,13 +227,15 @@ void proxy_identity_choose_name(struct proxy_identity *p,
     char listener[CB_ADDRESS_MAX];
     find_listener(listeners, listener);
     find_address(p, hostname, listener);
+    (void)snprintf(p->unsaved_name, sizeof p->unsaved_name, "%.64s-%016" PRIx64 "@%.150s", hostname,
+                   digest_of_host(), listener);
+    make_printable(p->unsaved_name);
     if (given != NULL) {
         (void)snprintf(p->name, sizeof p->name, "%s", given);
     } else if (p->has_saved_name) {
         (void)snprintf(p->name, sizeof p->name, "%016" PRIx64 "@%.200s", p->state.name, listener);
     } else {
-        (void)snprintf(p->name, sizeof p->name, "%.64s-%016" PRIx64 "@%.150s", hostname,
-                       digest_of_host(), listener);
+        memcpy(p->name, p->unsaved_name, sizeof p->name);
     }
     make_printable(p->name);
 }

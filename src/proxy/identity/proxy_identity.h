@@ -12,7 +12,8 @@
 
 struct proxy_identity {
     char name[CB_PROXY_NAME_MAX + 1];
-    char address[CB_ADDRESS_MAX]; /* where operators find this proxy */
+    char unsaved_name[CB_PROXY_NAME_MAX + 1]; /* the generated name without a saved one */
+    char address[CB_ADDRESS_MAX];             /* where operators find this proxy */
     char host[CB_ADDRESS_MAX];
     const char *nodes[CB_CLUSTER_NODES_MAX]; /* valid only during the start */
     uint32_t n_nodes;

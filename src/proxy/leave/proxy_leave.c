@@ -171,15 +171,30 @@ bool proxy_leave_step(struct proxy_leave *p)
 /* ---- the new process ---- */
 
 /* A generated name ends with "@" and the first listener. A reload can have replaced a namespace's
- * listener since the previous process started, and that must not cost the other clients. */
+ * listener since the previous process started. */
+static bool has_replaced_listener(const struct proxy_leave *p, struct cb_span previous)
+{
+    size_t len = strcspn(p->generated_name, "@") + 1;
+    return p->listen->ports.items[0].is_namespace && previous.len > len &&
+           memcmp(previous.ptr, p->generated_name, len) == 0;
+}
+
+/* Returns true if one of the two processes could not use the state file at its start. */
+static bool has_missed_state(const struct proxy_leave *p, struct cb_span previous)
+{
+    const size_t digits = 16; /* of a saved name */
+    struct cb_span listener = cb_span_str(p->unsaved_name + strcspn(p->unsaved_name, "@"));
+    bool was_saved = previous.len > digits &&
+                     cb_span_eq(cb_span(previous.ptr + digits, previous.len - digits), listener);
+    return cb_span_eq(previous, cb_span_str(p->unsaved_name)) ||
+           (was_saved && strcmp(p->generated_name, p->unsaved_name) == 0);
+}
+
+/* The clients' session belongs to the previous name, so another name would close them. */
 static void inherit_name(struct proxy_leave *p, struct cb_span previous)
 {
     char *name = p->generated_name;
-    if (name == NULL || !p->listen->ports.items[0].is_namespace) {
-        return;
-    }
-    size_t len = strcspn(name, "@") + 1;
-    if (previous.len > len && memcmp(previous.ptr, name, len) == 0) {
+    if (name != NULL && (has_replaced_listener(p, previous) || has_missed_state(p, previous))) {
         memcpy(name, previous.ptr, previous.len);
         name[previous.len] = '\0';
         engine_set_name(p->engine, name);

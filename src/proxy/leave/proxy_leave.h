@@ -26,6 +26,7 @@ struct proxy_leave {
     struct server *server;
     struct engine *engine;
     char *generated_name; /* of CB_PROXY_NAME_MAX + 1 bytes; NULL if the operator chose the name */
+    const char *unsaved_name; /* the generated name of a start that cannot use the state file */
     bool is_migrating;
     bool serves_until_finished; /* a stop accepts clients until no worker has a job */
     /* Zero at first. */

@@ -115,6 +115,31 @@ def other_listeners(options):
         check(stays.is_closed(), "a proxy of another name has kept a client")
 
 
+def a_failing_state_file(options):
+    """A directory in a file's place makes its reads and writes fail, even for root."""
+    with services(options) as (_, proxy):
+        state = proxy.dir / "proxy/proxy.state"
+
+        def keeps_a_job(change):
+            with Client(proxy.address) as client:
+                job = client.put(b"held")
+                client.reserve()
+                proxy.end()
+                change()
+                proxy.start()
+                proxy.restart()
+                client.delete(job)
+
+        def block():
+            state.unlink()
+            state.mkdir()
+
+        keeps_a_job(block)
+        proxy.end(signal.SIGTERM)
+        proxy.start()
+        keeps_a_job(state.rmdir)
+
+
 def a_crash_after_a_restart(options):
     with services(options) as (_, proxy), Client(proxy.address) as client:
         job = client.put(b"held")
@@ -206,5 +231,5 @@ parser.add_argument("--long", action="store_true", help="also wait until a resta
 OPTIONS = testing.parse(parser)
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 testing.main([whatever_they_do, under_load, other_listeners, a_crash_after_a_restart, the_leader_comes_back, a_stop_drains,
-              a_stop_waits_only_for_held_jobs]
+              a_stop_waits_only_for_held_jobs, a_failing_state_file]
              + [the_leader_stays_away] * OPTIONS.long, OPTIONS)
