@@ -198,7 +198,7 @@ static void check_groups_of(struct check *c, const struct jsm_groups *groups)
         n_reserved += g->n_reserved;
         n_throttled += g->ready.len > 0 && g->rank.is_throttled;
         n_held_back += g->count.flow != JSM_GROUP_OPEN ? g->ready.len : 0;
-        n_closed += g->count.flow == JSM_GROUP_CLOSED ? g->ready.len : 0;
+        n_closed += jsm_activity_is_halted(g->count.flow) ? g->ready.len : 0;
         if (g->count.epoch != 0) {
             n_reopened += g->count.epoch == g->tube->reopened_epoch ? g->ready.len : 0;
             n_before += g->count.epoch + 1 == g->tube->reopened_epoch ? g->ready.len : 0;

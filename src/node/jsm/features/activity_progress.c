@@ -182,18 +182,23 @@ void jsm_progress_sample(struct jsm_progress *p, uint64_t now_ns, uint32_t level
  * So a rate keeps it out for good, but short retries do not. */
 static void set_flow(struct jsm_group_count *g, enum jsm_group_flow flow, uint64_t now_ns)
 {
-    bool is_closed = flow == JSM_GROUP_CLOSED;
-    if (is_closed && g->flow != JSM_GROUP_CLOSED) {
+    bool is_halted = jsm_activity_is_halted(flow);
+    uint64_t halted_ns = cb_excess(now_ns, g->limited_ns);
+    uint64_t until_ns = now_ns + cb_min(halted_ns, JSM_RECENT_S * CB_NS_PER_S);
+    if (g->flow == JSM_GROUP_CLOSED && flow != JSM_GROUP_CLOSED) {
+        g->waits_from_s = seconds_of(until_ns + CB_NS_PER_S - 1);
+    }
+    if (is_halted && !jsm_activity_is_halted(g->flow)) {
         g->limited_ns = cb_excess(now_ns, cb_excess(g->limited_ns, now_ns));
-    } else if (!is_closed && g->flow == JSM_GROUP_CLOSED) {
-        g->limited_ns = now_ns + cb_min(now_ns - g->limited_ns, JSM_RECENT_S * CB_NS_PER_S);
+    } else if (!is_halted && jsm_activity_is_halted(g->flow)) {
+        g->limited_ns = until_ns;
     }
     g->flow = (uint8_t)flow;
 }
 
 bool jsm_activity_is_limited(const struct jsm_group_count *g, uint64_t now_ns)
 {
-    return g->flow == JSM_GROUP_CLOSED || now_ns < g->limited_ns;
+    return jsm_activity_is_halted(g->flow) || now_ns < g->limited_ns;
 }
 
 /* A starved group never changes, so nothing would count it again. The sums of reopened groups
@@ -227,13 +232,13 @@ void jsm_activity_count_group(struct jsm_tube *t,
                               uint32_t ready,
                               enum jsm_group_flow flow)
 {
-    t->n_closed +=
-        (flow == JSM_GROUP_CLOSED ? ready : 0) - (g->flow == JSM_GROUP_CLOSED ? g->ready : 0);
+    t->n_closed += (jsm_activity_is_halted(flow) ? ready : 0) -
+                   (jsm_activity_is_halted(g->flow) ? g->ready : 0);
     t->n_held_back +=
         (flow != JSM_GROUP_OPEN ? ready : 0) - (g->flow != JSM_GROUP_OPEN ? g->ready : 0);
     set_flow(g, flow, t->machine->now_ns);
     bool is_limited = jsm_activity_is_limited(g, t->machine->now_ns);
-    bool is_reopened = is_limited && flow != JSM_GROUP_CLOSED;
+    bool is_reopened = is_limited && !jsm_activity_is_halted(flow);
     if (is_reopened || g->epoch != 0) {
         count_reopened(t, g, ready, is_reopened);
     }

@@ -124,7 +124,7 @@ static enum jsm_group_flow flow_of(const struct jsm_group *g)
     const struct jsm_job *first = jsm_group_first(g);
     bool has_stopped = first != NULL && (first->stored_state == CB_STATE_DELAYED ||
                                          first->stored_state == CB_STATE_BURIED);
-    return has_stopped ? JSM_GROUP_CLOSED : JSM_GROUP_IN_ORDER;
+    return has_stopped ? JSM_GROUP_STOPPED : JSM_GROUP_IN_ORDER;
 }
 
 void jsm_group_rank(struct jsm_group *g)

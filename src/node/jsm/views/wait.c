@@ -49,9 +49,9 @@ static bool note_wait(struct search *s, const struct jsm_job *j)
         return false;
     }
     uint64_t wait_ns = jsm_activity_wait_ns(j, jsm_expiry_due_age_ns(j), s->elapsed_ns);
-    if (group != NULL && group->limited_ns != 0) { /* its group has been closed */
+    if (group != NULL && group->waits_from_s != 0) {
         uint64_t now_ns = j->tube->machine->now_ns + s->elapsed_ns;
-        wait_ns = cb_min(wait_ns, cb_excess(now_ns, group->limited_ns));
+        wait_ns = cb_min(wait_ns, cb_excess(now_ns, jsm_seconds(group->waits_from_s)));
     }
     s->longest_ns = cb_max(s->longest_ns, wait_ns);
     return s->longest_ns + CB_NS_PER_S >= jsm_job_age_ns(j) + s->elapsed_ns;
@@ -87,8 +87,9 @@ uint64_t jsm_read_longest_wait_ns(const struct jsm *m, uint32_t place, uint64_t 
     const struct jsm_tube *t = m->tubes[place];
     struct search s = {.elapsed_ns = elapsed_ns};
     uint64_t n = t->n_ready - t->n_deferred;
-    if (n > t->n_dead_letters && n > t->n_closed &&
-        !search_by_age(t, CB_STATE_READY, n, note_wait, &s)) {
+    /* `n_closed` also has the jobs behind a delayed or buried one, and their waits count. */
+    bool may_wait = n > t->n_closed || cb_policy_is_ordered(t->policy);
+    if (n > t->n_dead_letters && may_wait && !search_by_age(t, CB_STATE_READY, n, note_wait, &s)) {
         note_next_jobs(&s, t);
     }
     return s.longest_ns;

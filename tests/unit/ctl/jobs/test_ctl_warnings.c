@@ -259,6 +259,26 @@ static void a_paused_group_neither_waits_nor_hides_a_wait(CB_UNUSED void **unuse
     jsm_script_destroy(s);
 }
 
+static void an_ordered_job_does_not_excuse_the_waits_behind_it(CB_UNUSED void **unused)
+{
+    static const char *const scripts[] = {
+        "c2> reserve; c2> bury 1 0",
+        "c2> move 1 - 999",
+        "c2> reserve; c2> release 1 0 999",
+        "c2> reserve; c2> release 1 0 1; +1; c2> reserve; c2> delete 1",
+    };
+    const struct cb_policy *ordered =
+        POLICY(KEY(MAX_WAIT) = N(60), KEY(GROUP) = TEXT("0"), KEY(ORDERED) = N(1));
+    for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
+        struct jsm_script *s = start_declared(ordered, false);
+        jsm_script_run(s, THRICE(PUT) "+50");
+        jsm_script_run(s, scripts[i]);
+        assert_int_equal(diagnose(row_after(s, 5)).alarm, ALARM_NONE);
+        assert_int_equal(diagnose(row_after(s, 15)).alarm, ALARM_LATE);
+        jsm_script_destroy(s);
+    }
+}
+
 static void expiry_does_not_hide_missing_workers_from_max_wait(CB_UNUSED void **unused)
 {
     struct jsm_script *s =
@@ -298,6 +318,7 @@ int main(void)
         cmocka_unit_test(max_wait_replaces_the_guesses),
         cmocka_unit_test(a_wait_counts_from_when_the_job_last_became_ready),
         cmocka_unit_test(a_paused_group_neither_waits_nor_hides_a_wait),
+        cmocka_unit_test(an_ordered_job_does_not_excuse_the_waits_behind_it),
         cmocka_unit_test(expiry_does_not_hide_missing_workers_from_max_wait),
         cmocka_unit_test(an_overdue_run_is_a_notice_beside_live_workers),
     };
