@@ -41,6 +41,10 @@ def backup_replaces_what_is_corrupt(options):
             file.write_bytes(text)
             c.tool("backup", file, c.via_nodes)
             c.tool("verify", file)
+        file.write_bytes(b"")
+        file.chmod(0o200)
+        c.tool("backup", file, c.via_nodes, prefix=AS_A_USER)
+        c.tool("verify", file)
         c.tool("verify", "-", feed=c.tool("backup", "/dev/stdout", c.via_nodes, binary=True).stdout)
 
 

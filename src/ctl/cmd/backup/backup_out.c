@@ -152,6 +152,10 @@ static bool may_replace(const struct backup_run *r, const struct draft *file, ti
     if (r->overwrite || file->partial[0] == '\0') {
         return true;
     }
+    /* An empty file holds no jobs. One from another user's mktemp is unreadable. */
+    if (stat(file->path, &st) == 0 && st.st_size == 0) {
+        return true;
+    }
     FILE *in = fopen(file->path, "re");
     if (in == NULL && cb_errno_is_absence(errno)) {
         return true;
