@@ -315,8 +315,10 @@ static uint64_t allowed_wait_ns(const struct run *r)
     if (grid_is(row, GRID_RELEASES, "old-followers")) {
         return UINT64_MAX;
     }
-    if (grid_is(row, GRID_LOAD, "crowd") &&
-        grid_is(row, GRID_EVENT, "none")) { /* the leader's wait, and a full pipeline's delays */
+    if (grid_is(row, GRID_LOAD, "crowd") && grid_is(row, GRID_EVENT, "stop")) {
+        return UINT64_MAX; /* it outruns the limit of a delay, so the successor has a backlog */
+    }
+    if (grid_is(row, GRID_LOAD, "crowd")) { /* the leader's wait, and a full pipeline's delays */
         return MILLIS(CB_DISK_STALLED_MS + 2 * REPLICA_ACK_DELAY_MAX_MS);
     }
     uint64_t commit_ns = r->commit_bytes * CB_NS_PER_S / r->followers[0]->db_bytes_per_s;
@@ -354,7 +356,9 @@ static void check(const struct run *r, uint64_t elections, uint64_t deletes_per_
         sim_fail(r->sim, "grid", "%s: a lone put waits %" PRIu64 " ms", row->name,
                  r->load.longest_ns / CB_NS_PER_MS);
     }
-    if (elections > 0 && !grid_is(row, GRID_EVENT, "kill")) {
+    /* A successor with a backlog may hand over again. */
+    if (grid_is(row, GRID_EVENT, "stop") ? !r->has_handed_over
+                                         : elections > 0 && !grid_is(row, GRID_EVENT, "kill")) {
         sim_fail(r->sim, "grid", "%s: there is an election", row->name);
     }
     /* If the follower has a backlog throughout, the leader never waits for it. */

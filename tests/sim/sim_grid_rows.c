@@ -8,8 +8,7 @@
 #include "common/base/cb_buf.h"
 
 #define USUAL "drain|kick|puts|drain+puts"
-#define BURSTS "burst|large"
-#define SHORT_TTRS "cyclers|workers|cyclers+drain|cyclers+puts"
+#define BURSTS_AND_WORKERS "burst|large|cyclers|workers|cyclers+drain|cyclers+puts"
 
 /* Each line stands for all combinations of its words. tests/sim/README.md explains them. */
 static const char *const families[][GRID_COLUMNS] = {
@@ -19,7 +18,7 @@ static const char *const families[][GRID_COLUMNS] = {
     {"3", "down", "x1|x3|x10|pause|hung", "fresh|missed", USUAL, "none", "new"},
     {"5", "up", "x3|mix|pause", "fresh|missed", "kick|drain+puts", "none|kill", "new"},
     {"5", "down", "x3|one|pause", "fresh|missed", "drain|kick|drain+puts", "none", "new"},
-    {"3", "down", "x10|hung", "fresh|missed|lagged", BURSTS "|" SHORT_TTRS, "none", "new"},
+    {"3", "down", "x10|hung", "fresh|missed|lagged", BURSTS_AND_WORKERS, "none", "new"},
     {"3", "down", "x10", "fresh|missed", "cycles|cycles+puts", "none", "new"},
     {"3", "down", "x10", "missed", "tight+drain", "none", "new"},
     {"3", "up", "one", "fresh", "cycles+drain", "minority", "new"},

@@ -204,7 +204,8 @@ def incidents(options):
 
         troubles = sorted(name for name in wanted if wanted[name][1] == "trouble")
         equal(sorted(page.texts("#troubles p a")), troubles, "the tubes that need attention")
-        equal(page.texts("#tube-rows a"), troubles + sorted({"dead_letters-2", *wanted} - set(troubles)), "the order of the rows")
+        others = sorted({"dead_letters-2", *wanted} - set(troubles))
+        equal(page.texts("#tube-rows a"), troubles + others, "the order of the rows")
         cron = manual.block("docs/operations/monitoring.md#without-prometheus").text
         for words, severity in (["doctor"], "note"), (cron.split("$(coolbeans ")[1].split(" 2>")[0].split(), "warning"):
             found = tool.json(*words, code=1 if severity == "warning" else None)["findings"]
