@@ -15,7 +15,7 @@
 #define UNIX_TIME_END 10000000000 /* a longer number is milliseconds, or a date with a time */
 #define YEAR_2101_MS UINT64_C(4133980800000)
 #define CLOCK_SKEW_MS 60000
-#define DAY_S 86400
+#define WESTMOST_ZONE_S (-12 * 3600)
 
 /* Returns the earlier or the later moment of a local time, which differ in an hour that repeats. */
 static time_t local_time(struct tm fields, bool is_end)
@@ -54,19 +54,9 @@ read_rest(const char *rest, struct tm fields, bool has_seconds, bool is_end, uin
     time_t as_utc = timegm(&day);
     time_t seconds = rest[0] != '\0' ? as_utc - zone.tm_gmtoff : local_time(fields, is_end);
     *ms = (uint64_t)seconds * 1000 + fraction_ms;
-    return end != NULL && end[0] == '\0' && seconds > 0 &&
+    /* No zone is that far west, so 2026-03-01-14:30 has a time of day. */
+    return end != NULL && end[0] == '\0' && seconds > 0 && zone.tm_gmtoff >= WESTMOST_ZONE_S &&
            day.tm_mday == fields.tm_mday; /* not February 30 */
-}
-
-/* Returns true if the day begins at `ms` in a zone that this host has on that day. */
-static bool is_in_local_zone(struct tm day, uint64_t ms)
-{
-    const time_t ends[] = {(time_t)(ms / 1000), (time_t)(ms / 1000) + DAY_S};
-    const time_t offset = timegm(&day) - ends[0];
-    struct tm local;
-    tzset();
-    return (localtime_r(&ends[0], &local) != NULL && local.tm_gmtoff == offset) ||
-           (localtime_r(&ends[1], &local) != NULL && local.tm_gmtoff == offset);
 }
 
 static bool read_date(const char *text, bool is_end, uint64_t *ms)
@@ -80,8 +70,7 @@ static bool read_date(const char *text, bool is_end, uint64_t *ms)
         if (rest != NULL &&
             (!is_compact || (strlen(text) == 8 && rest[0] == '\0' && fields.tm_year >= 100)) &&
             read_rest(rest, fields, i < 2, is_end, ms)) {
-            /* 2026-03-01-14:30 has a time of day, but `date +%F%:z` prints a zone in its place. */
-            return rest[0] != '-' || strcmp(formats[i], "%F") != 0 || is_in_local_zone(fields, *ms);
+            return true;
         }
     }
     time_t now = time(NULL);

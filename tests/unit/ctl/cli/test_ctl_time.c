@@ -129,8 +129,8 @@ static void a_number_that_is_a_time_is_no_age(void **state)
 static void a_time_of_day_is_no_zone_and_no_date(void **state)
 {
     (void)state;
-    assert_int_equal(read_ms("2026-03-01-09:30", false), 0);
-    assert_int_equal(read_ms("2026-03-01-09", false), 0);
+    assert_int_equal(read_ms("2026-03-01-14:30", false), 0);
+    assert_int_equal(read_ms("2026-03-01-13", false), 0);
     assert_int_equal(read_ms("09:30", false), 0);
     assert_int_equal(read_ms("2026-03-01 -05:00", false), MARCH_1_MS + 5 * HOUR_MS);
     assert_int_equal(read_ms("2026-03-01T00:00-05:00", false), MARCH_1_MS + 5 * HOUR_MS);
@@ -142,17 +142,11 @@ static void use_zone(const char *zone)
     tzset();
 }
 
-static void a_date_can_end_with_the_local_zone(void **state)
+static void a_date_can_end_with_any_zone(void **state)
 {
     (void)state;
-    const uint64_t midnight_ms = read_ms("2026-03-01 05:00Z", false);
-    const uint64_t change_ms = read_ms("2026-03-08 04:00Z", false);
-    use_zone("EST5EDT,M3.2.0,M11.1.0");
-    assert_int_equal(read_ms("2026-03-01-05:00", false), midnight_ms);
-    assert_int_equal(read_ms("2026-03-01-0500", false), midnight_ms);
-    assert_int_equal(read_ms("2026-03-08-04:00", false), change_ms);
-    assert_int_equal(read_ms("2026-03-01-09:00", false), 0);
-    use_zone(BERLIN);
+    assert_int_equal(read_ms("2026-03-01-05:00", false), MARCH_1_MS + 5 * HOUR_MS);
+    assert_int_equal(read_ms("2026-03-01-1200", false), MARCH_1_MS + 12 * HOUR_MS);
 }
 
 static void a_shown_time_means_the_same_in_every_zone(void **state)
@@ -195,7 +189,7 @@ int main(void)
         cmocka_unit_test(an_age_is_a_duration_or_a_written_date),
         cmocka_unit_test(a_number_that_is_a_time_is_no_age),
         cmocka_unit_test(a_time_of_day_is_no_zone_and_no_date),
-        cmocka_unit_test(a_date_can_end_with_the_local_zone),
+        cmocka_unit_test(a_date_can_end_with_any_zone),
         cmocka_unit_test(a_shown_time_means_the_same_in_every_zone),
         cmocka_unit_test(only_a_time_beyond_clock_skew_gets_a_warning),
     };
