@@ -42,11 +42,13 @@ static void
 combine(const char *const *family, int column, struct grid_row *row, struct selection *selected)
 {
     if (column == GRID_COLUMNS) {
+        char name[sizeof row->name];
         int len = 0;
         for (int i = 0; i < GRID_COLUMNS; i++) {
-            len += snprintf(row->name + len, sizeof row->name - (size_t)len, "%s%s",
-                            i > 0 ? "/" : "", row->columns[i]);
+            len += snprintf(name + len, sizeof name - (size_t)len, "%s%s", i > 0 ? "/" : "",
+                            row->columns[i]);
         }
+        memcpy(row->name, name, (size_t)len + 1);
         if (fnmatch(selected->pattern, row->name, FNM_EXTMATCH) == 0) {
             cb_buf_append(&selected->rows, row, sizeof *row);
         }

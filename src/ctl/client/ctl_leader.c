@@ -52,7 +52,7 @@ static bool read_node(struct ctl_leader *l, const char *path, struct cb_span req
     if (l->is_chosen) {
         return ctl_rpc_call(l->node, path, request);
     }
-    const char *addresses[CTL_DIAL_ADDRESSES_MAX];
+    const char *addresses[CTL_DIAL_ADDRESSES_MAX] = {NULL};
     for (unsigned i = 0; i < l->n; i++) {
         addresses[i] = l->addresses[(l->at + i) % l->n];
     }
