@@ -70,6 +70,9 @@ struct cb_reply model_set_policies(struct model *m, const struct cb_command *q)
     cb_policies_fini(&before);
     cb_free(m->policy_counts);
     m->policy_counts = counts;
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
+        m->jobs[i]->granted = 0;
+    }
     for (uint32_t i = 0; m->level >= JSM_LEVEL_RENEWAL && i < m->n_tubes; i++) {
         struct model_tube *t = m->tubes[i];
         const struct cb_policy_value *rate = model_policy(m, t, CB_POLICY_RATE);

@@ -131,6 +131,7 @@ struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
     p->set = set;
     p->counts = counts;
     p->version++;
+    p->since_seq = jsm_has(m, JSM_RULE_EDIT_REFUNDS) ? m->next_seq : 0;
     jsm_mark(m, &p->stored);
     m->n_news++;
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = p->version};
@@ -161,6 +162,9 @@ static void encode_policies(const struct jsm_stored *s, struct cb_buf *out)
 {
     cb_put_varint(out, as_policies(s)->version);
     cb_put_bytes(out, cb_buf_span(&as_policies(s)->set.bytes));
+    if (as_policies(s)->since_seq != 0) {
+        cb_put_varint(out, as_policies(s)->since_seq);
+    }
 }
 
 static bool load_policies(struct jsm_load *l)
@@ -172,6 +176,9 @@ static bool load_policies(struct jsm_load *l)
     }
     p->version = cb_get_varint(&l->r);
     struct cb_span bytes = cb_get_bytes(&l->r, CB_JOB_SIZE_MAX);
+    if (jsm_has(m, JSM_RULE_EDIT_REFUNDS) && l->r.p != l->r.end) {
+        p->since_seq = cb_get_varint_max(&l->r, m->next_seq);
+    }
     if (!cb_reader_done(&l->r) || p->version == 0 ||
         cb_policies_decode(&p->set, bytes) != CB_POLICIES_OK) {
         return false;
@@ -252,6 +259,9 @@ struct cb_span jsm_seed_policies_of(struct cb_span value)
     cb_reader_init(&r, value);
     (void)cb_get_varint(&r); /* version */
     struct cb_span bytes = cb_get_bytes(&r, CB_JOB_SIZE_MAX);
+    if (r.p != r.end) {
+        (void)cb_get_varint(&r); /* since_seq */
+    }
     bool is_valid = cb_reader_done(&r) && cb_policies_decode(&set, bytes) == CB_POLICIES_OK;
     cb_policies_fini(&set);
     return is_valid ? bytes : CB_SPAN_NULL;

@@ -17,6 +17,7 @@ struct jsm_policy_counts {
 struct jsm_policies {
     struct jsm_stored stored;
     uint64_t version;
+    uint64_t since_seq; /* reservations with a lower seq began under other policies; 0: unknown */
     struct cb_policies set;
     struct jsm_policy_counts *counts; /* one for each of the set */
 };

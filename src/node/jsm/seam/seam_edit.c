@@ -4,6 +4,7 @@
 #include "node/jsm/features/expiry.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/gate.h"
+#include "node/jsm/features/policy.h"
 #include "node/jsm/features/throttle.h"
 #include "node/jsm/seam/seam.h"
 
@@ -31,7 +32,8 @@ void jsm_on_edit(struct jsm_job *j, uint64_t delay_ns)
 {
     const struct jsm *m = j->tube->machine;
     bool keeps_time = jsm_edit_keeps_time(j);
-    if (jsm_edit_may_refund(j)) {
+    /* Earlier policies may not have counted the grant, or may have had another period. */
+    if (jsm_edit_may_refund(j) && j->seq >= m->policies->since_seq) {
         uint64_t granted_ns = j->deadline_ns - jsm_seconds(j->ttr);
         jsm_throttle_refund(j->tube, granted_ns);
         jsm_gate_refund(j, granted_ns);

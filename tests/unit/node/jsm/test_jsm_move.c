@@ -284,6 +284,25 @@ static void an_edit_returns_no_other_grant(void **state)
     }
 }
 
+static void an_edit_returns_no_grant_of_earlier_policies(void **state)
+{
+    const struct cb_policy *const rate = POLICY(KEY(GROUP) = TEXT("0"), KEY(RATE) = PAIR(1, 60));
+    const struct cb_policy *const group_rate =
+        POLICY(KEY(GROUP) = TEXT("0"), KEY(GROUP_RATE) = PAIR(1, 60));
+    const struct cb_policy *const changes[][2] = {
+        {group_rate, rate},
+        {rate, group_rate},
+        {POLICY(KEY(GROUP) = TEXT("0"), KEY(RATE) = PAIR(1, 4)), rate}};
+    for (size_t i = 0; i < 3; i++) {
+        struct jsm_script *s = start(state, changes[i][0],
+                                     "c1> put 5 900 9 [1]; c1> put 5 0 9 [1]; c1> put 5 0 9 [1]\n"
+                                     "c1> reserve-job 1; +5");
+        set(s, changes[i][1]);
+        finish(s, "c2> reserve => RESERVED 2 [1]\n"
+                  "c1> release 1 5 900; c2> reserve-with-timeout 0 => TIMED_OUT");
+    }
+}
+
 static void a_run_by_id_keeps_its_grant(void **state)
 {
     finish(start(state, POLICY(KEY(RATE) = PAIR(1, 60)), "c1> put 5 9 9 a; c1> put 5 0 9 b"),
@@ -353,6 +372,7 @@ int main(void)
         BOTH(nothing_moves_below_the_feature_level),
         BOTH(an_edit_returns_its_grant),
         BOTH(an_edit_returns_no_other_grant),
+        BOTH(an_edit_returns_no_grant_of_earlier_policies),
         BOTH(a_run_by_id_keeps_its_grant),
         BOTH(only_the_edit_of_a_delayed_job_restarts_its_times),
         cmocka_unit_test(each_change_is_one_event), /* a restart removes the listener */
