@@ -11,12 +11,14 @@ enum layout {
     LAYOUT_TUBES,    /* adds each client's tubes */
     LAYOUT_RECEIPTS, /* adds unconfirmed replies and overtaken reserves */
     LAYOUT_GAPS,     /* adds when a reserve times out, and whether a put was late */
+    LAYOUT_BACKLOG,  /* adds since when commands may have waited */
 };
 /* Each layout needs the feature level of this operation. */
 static const enum cb_op layout_needs[] = {[LAYOUT_FIRST] = CB_OP_CONN_OPEN,
                                           [LAYOUT_TUBES] = CB_OP_CONN_SET,
                                           [LAYOUT_RECEIPTS] = CB_OP_PUT_TRACKED,
-                                          [LAYOUT_GAPS] = CB_OP_PUT_LATE};
+                                          [LAYOUT_GAPS] = CB_OP_PUT_LATE,
+                                          [LAYOUT_BACKLOG] = CB_OP_MOVE};
 /* Added to the layout if each client ends with its namespace. A program that would ignore
  * namespaces then takes over no client. */
 #define SCOPES UINT32_C(0x40000000)
@@ -30,6 +32,7 @@ enum saved_slot { SAVED_END, SAVED_REPLY, SAVED_RESERVE, SAVED_RESERVE_WITH_TIME
 void engine_quiesce(struct engine *e, uint64_t now_ns)
 {
     e->env.now_ns = now_ns;
+    session_note_gap(e->session); /* commands wait from now on */
     e->mode = ENGINE_QUIESCING;
     session_request_ends(e->session);
     CLIENTS_FOREACH(c, e)
@@ -57,7 +60,7 @@ bool engine_is_quiescent(const struct engine *e)
 
 static enum layout layout_of(const struct engine *e)
 {
-    enum layout layout = LAYOUT_GAPS;
+    enum layout layout = LAYOUT_BACKLOG;
     while (!session_may_request(e->session, layout_needs[layout])) {
         layout--;
     }
@@ -168,7 +171,7 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     uint32_t layout = word & ~(DRAINING | SCOPES);
     e->refuses_puts = (word & DRAINING) != 0;
     e->restored_layout = word & ~DRAINING;
-    return layout >= LAYOUT_FIRST && layout <= LAYOUT_GAPS &&
+    return layout >= LAYOUT_FIRST && layout <= LAYOUT_BACKLOG &&
            session_restore(e->session, in, cb_op_specs[layout_needs[layout]].level);
 }
 

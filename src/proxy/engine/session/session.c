@@ -453,6 +453,9 @@ void session_save(const struct session *s, struct cb_buf *out)
     for (size_t i = 0; i < N_SAVED; i++) {
         cb_put_u64(out, *(const uint64_t *)(const void *)((const char *)s + saved_numbers[i]));
     }
+    if (session_may_request(s, CB_OP_MOVE)) {
+        cb_put_u64(out, s->gap.began_ns);
+    }
 }
 
 bool session_restore(struct session *s, struct cb_reader *in, uint32_t level)
@@ -464,12 +467,17 @@ bool session_restore(struct session *s, struct cb_reader *in, uint32_t level)
     for (size_t i = 0; i < 4 + N_SAVED; i++) {
         numbers[i] = cb_get_u64(in);
     }
+    bool has_gap = level >= cb_op_specs[CB_OP_MOVE].level;
+    uint64_t gap_began_ns = has_gap ? cb_get_u64(in) : ENGINE_NEVER;
     if (in->failed || !cb_span_eq(name, cb_span_str(s->name))) {
         return false;
     }
     for (size_t i = 0; i < N_SAVED; i++) {
         memcpy((char *)s + saved_numbers[i], &numbers[4 + i], sizeof numbers[i]);
     }
+    /* The next check extends the previous process's gap, however late it comes. */
+    s->gap.began_ns = cb_min(gap_began_ns, s->lease.renewed_ns);
+    s->gap.backlog_until_ns = ENGINE_NEVER;
     s->started_ns = numbers[0];
     s->random = numbers[1];
     s->revision = revision;

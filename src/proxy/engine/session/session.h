@@ -74,6 +74,8 @@ CB_MUST_USE bool session_restore(struct session *s, struct cb_reader *in, uint32
 
 /* ---- the stream and time ---- */
 
+/* Notes that commands may have waited since the leader last served this proxy. */
+void session_note_gap(struct session *s);
 void session_take(struct session *s, const struct wire_to_proxy *m);
 void session_writable(struct session *s);
 void session_progress(struct session *s);

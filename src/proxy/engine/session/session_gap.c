@@ -28,17 +28,23 @@ static uint64_t served_ns(const struct session *s)
     return request_ns != 0 ? cb_min(ns, request_ns) : ns;
 }
 
-void session_check_gap(struct session *s)
+void session_note_gap(struct session *s)
 {
     struct session_gap *gap = &s->gap;
     uint64_t now_ns = s->env->now_ns;
     uint64_t since_ns = served_ns(s);
+    gap->began_ns = now_ns > gap->backlog_until_ns ? since_ns : cb_min(gap->began_ns, since_ns);
+    gap->backlog_until_ns = now_ns + BACKLOG_NS;
+}
+
+void session_check_gap(struct session *s)
+{
+    uint64_t now_ns = s->env->now_ns;
     if (engine_pause_ns(s->env) > STALL_NS) {
-        gap->stale_request = s->queue.last_sent;
+        s->gap.stale_request = s->queue.last_sent;
     }
-    if (!session_is_attached(s) || now_ns > since_ns + CB_SESSION_GAP_NS) {
-        gap->began_ns = now_ns > gap->backlog_until_ns ? since_ns : cb_min(gap->began_ns, since_ns);
-        gap->backlog_until_ns = now_ns + BACKLOG_NS;
+    if (!session_is_attached(s) || now_ns > served_ns(s) + CB_SESSION_GAP_NS) {
+        session_note_gap(s);
     }
 }
 

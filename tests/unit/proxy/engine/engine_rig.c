@@ -150,6 +150,9 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
     for (uint32_t i = 0; i < m->n_requests; i++) {
         trace_request(b, &m->requests[i]);
         r->last_position = m->requests[i].command.position;
+        if (m->requests[i].command.op == CB_OP_PUT_LATE) {
+            r->last_left_ns = m->requests[i].command.left_ns;
+        }
     }
     for (uint32_t i = 0; i < m->n_closed; i++) {
         cb_buf_printf(b, "closed c%ju; ", (uintmax_t)m->closed[i]);

@@ -53,6 +53,7 @@ struct rig {
     uint64_t last_seq;           /* of the last message sent */
     uint64_t last_read;          /* that was sent */
     uint32_t last_tag;           /* of the last one with requests */
+    uint64_t last_left_ns;       /* of the last late put */
     uint64_t last_position;      /* of the last request */
     struct wire_backlog backlog; /* of the last message sent */
     bool is_open;

@@ -316,6 +316,70 @@ static void a_stored_handover_keeps_the_timeout_of_a_reserve(void **state)
     rig_sends(r, "RESERVE_WITH_TIMEOUT count=6", "CLOSE");
 }
 
+/* ---- handover 5 ---- */
+
+static void restore_at(struct rig *r, uint64_t now_ns, struct cb_buf *saved)
+{
+    struct cb_reader in;
+    rig_fini(r);
+    rig_init(r);
+    r->now_ns = now_ns;
+    cb_reader_init(&in, cb_buf_span(saved));
+    assert_true(engine_restore(r->engine, &in));
+    r->clients[0].engine_client = engine_client_restore(r->engine, &r->clients[0], &in);
+    assert_true(r->clients[0].engine_client != NULL && cb_reader_done(&in));
+    cb_buf_fini(saved);
+}
+
+static void attach_at_level_10(struct rig *r, uint64_t last_request)
+{
+    rig_flush(r);
+    r->revision = WIRE_PROTOCOL_REVISION;
+    rig_attached(r, 9, last_request, 0);
+    r->reply.has_levels = true;
+    r->reply.levels = (struct wire_levels){.cluster = 10};
+    rig_deliver(r, 1, last_request);
+}
+
+/* The leader renews the lease meanwhile, so only the handover can tell the put's age. */
+static void a_put_that_waited_for_a_handover_keeps_its_age(void **state)
+{
+    struct rig *r = *state;
+    struct cb_buf saved = CB_BUF_NULL;
+    r->reply.has_levels = true;
+    r->reply.levels = (struct wire_levels){.cluster = 10};
+    idle(r, 6000, 0);
+    engine_quiesce(r->engine, r->now_ns);
+    idle(r, 4000, 0);
+    engine_save(r->engine, &saved);
+    engine_client_save(r->clients[0].engine_client, CB_SPAN_NULL, &saved);
+    restore_at(r, r->now_ns, &saved);
+    attach_at_level_10(r, 0);
+    r->clients[0].has_ended = true;
+    rig_write(r, 0, PUT); /* it was in the socket */
+    rig_sends(r, "PUT_LATE", "TRACKED");
+    assert_in_range(r->last_left_ns, 5 * CB_NS_PER_S, 7 * CB_NS_PER_S);
+}
+
+static void a_stored_handover_keeps_the_start_of_its_gap(void **state)
+{
+    enum { SESSION_END = 126 }; /* layout 5 inserts the gap's start here */
+    static const char began[] = "\x00\xe8\x76\x48\x17\x00\x00\x00"; /* 100 s */
+    struct rig *r = *state;
+    struct cb_buf saved = CB_BUF_NULL;
+    cb_put_u8(&saved, 5);
+    cb_buf_append(&saved, stored + 1, SESSION_END - 1);
+    cb_buf_append(&saved, began, sizeof began - 1);
+    cb_buf_append(&saved, stored + SESSION_END, sizeof stored - 1 - SESSION_END);
+    restore_at(r, 110 * CB_NS_PER_S, &saved);
+    attach_at_level_10(r, 2);
+    rig_connect(r, 1);
+    r->clients[1].has_ended = true;
+    rig_write(r, 1, PUT);
+    rig_sends(r, "PUT_LATE", "TRACKED");
+    assert_in_range(r->last_left_ns, 11 * CB_NS_PER_S, 12 * CB_NS_PER_S);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -337,6 +401,8 @@ int main(void)
         TEST(a_close_reports_every_job_that_was_held_back),
         TEST(a_close_does_not_report_a_job_that_was_confirmed_and_delivered),
         TEST(a_stored_handover_keeps_the_timeout_of_a_reserve),
+        TEST(a_put_that_waited_for_a_handover_keeps_its_age),
+        TEST(a_stored_handover_keeps_the_start_of_its_gap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
