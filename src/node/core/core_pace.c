@@ -16,7 +16,9 @@
 #define TTR_COUNTS_MIN_S 3
 /* Shorter delays add up, because timers count in milliseconds. */
 #define TIMER_STEP_NS CB_NS_PER_MS
-/* A follower reports that it is busy for this long after it has delayed an acknowledgement. */
+/* After a long delay, a follower reports that it is busy for a while. That holds back background
+ * work, so the short delays of a few clients beside a flood must not count. */
+#define LONG_DELAY_NS (100 * CB_NS_PER_MS)
 #define BUSY_NS CB_NS_PER_S
 /* A slow database is reported if commands wait this long for it, and then for that long. */
 #define SLOW_NS (200 * CB_NS_PER_MS)
@@ -118,7 +120,9 @@ bool core_pace_may_ack(void *data, const struct replica_ack *ack)
         c->pace.acked_ns = cb_max(due_ns, now_ns);
         return true;
     }
-    c->pace.busy_until_ns = now_ns + BUSY_NS;
+    if (due_ns - now_ns >= LONG_DELAY_NS) {
+        c->pace.busy_until_ns = now_ns + BUSY_NS;
+    }
     if (due_ns != PACE_NEVER && (due_ns < c->pace.timer_ns || c->pace.timer_ns <= now_ns)) {
         c->pace.timer_ns = due_ns;
         c->env.set_timer(c->env.data, CORE_TIMER_PACE, due_ns);

@@ -117,6 +117,14 @@ static void a_delay_sets_a_timer_and_is_reported_as_busy(void **state)
     begin_slow_commit(r);
     r->replica.deferred_bytes = 1;
     assert_true(r->events.may_ack(r->events.data, &(struct replica_ack){0}));
+    const struct replica_ack light = {.is_awaited = true, .weight = 50};
+    assert_false(r->events.may_ack(r->events.data, &light));
+    r->replica.deferred_bytes = 0;
+    core_before_sleep(r->core);
+    assert_false(r->replica.is_busy);
+    core_rig_advance(r, 100 * MS);
+    assert_true(r->events.may_ack(r->events.data, &light));
+    r->replica.deferred_bytes = 1;
     assert_false(r->events.may_ack(r->events.data, &ack));
     assert_int_equal(r->timers[CORE_TIMER_PACE], r->mono_ns + REPLICA_ACK_DELAY_MAX_MS * MS);
     core_before_sleep(r->core);
