@@ -44,18 +44,22 @@ static bool is_own_option(const struct cli_command *c, const char *word)
     return false;
 }
 
-/* `move` is a command, and also the older name of `member move`. Only that one takes operands with
- * an equals sign, which no id or tube name has. */
+/* `move` is a command, and also the older name of `member move`. It keeps that meaning unless an
+ * option of its own, a job's id or a bare request for help rules it out. */
 static bool yields_to_alias(const struct cli_command *c, char **words)
 {
     bool has_address = false;
+    bool has_id = false;
+    bool is_bare = true;
     for (size_t i = 1; words[i] != NULL; i++) {
         if (is_own_option(c, words[i])) {
             return false;
         }
         has_address |= words[i][0] != '-' && strchr(words[i], '=') != NULL;
+        has_id |= words[i][strspn(words[i], "0123456789")] == '\0';
+        is_bare &= strcmp(words[i], "-h") == 0 || strcmp(words[i], "--help") == 0;
     }
-    return has_address && strcmp(c->name, "move") == 0;
+    return strcmp(c->name, "move") == 0 && (has_address || !(has_id || is_bare));
 }
 
 static const struct cli_command *find(const struct cli_entry *table, char **words, int *n_words)
