@@ -4,6 +4,7 @@ without a reload."""
 
 import http.client
 import json
+import socket
 import urllib.parse
 import urllib.request
 
@@ -149,7 +150,7 @@ def throttling(page, worker, tool):
     page.sees("#policy-actions", "mail: throttled 1")
     facts = open_first_job(page, jobs[0])
     equal((facts["Held by client"], facts["Through proxy"]),
-          ("{}:{}".format(*worker.sock.getsockname()), worker.address), "the holder")
+          ("{}:{} on {}".format(*worker.sock.getsockname(), socket.gethostname()[:40]), worker.address), "the holder")
     check(page.value("document.getElementById('job-retry').disabled"), "a reserved job can be retried")
     page.screen(360, 740)
     check_fits(page)

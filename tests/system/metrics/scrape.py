@@ -102,14 +102,20 @@ def check_names(c):
     c.tool("schedule", "set", "poll", "x", "--every=1s", "--overlap=skip", "--tube=slow", c.via_nodes)
     c.tool("namespace", "set", "shop", "max-jobs=1000", c.via_nodes)
     until("a skipped run", 30, lambda: "coolbeans_schedule_behind{" in c.get(c.leader(), "/metrics")[1])
+    c.tool("policy", "set", "loop", "max-wait=1h", c.via_nodes)
+    c.tool("schedule", "set", "nightly", "x", "--every=24h", "--tube=reports", c.via_nodes)
     with c.client() as client:
+        failed = c.tool.json("schedule", "run", "nightly", c.via_nodes)["id"]
+        client.bury(client.reserve_job(failed)[0])
+        until("a failed schedule", 30, lambda: "coolbeans_schedule_failed{" in c.get(c.leader(), "/metrics")[1])
         client.use("loop")
         job = client.put(b"poison")
         for _ in range(10):  # only a tube in trouble has the gauges for it
             client.release(client.reserve_job(job)[0])
     told = {series.partition("{")[0] for name in DAEMONS for series in c.samples(name)}
     c.tool("schedule", "remove", "poll", c.via_nodes)
-    c.tool("delete", job, c.via_nodes)
+    c.tool("schedule", "remove", "nightly", c.via_nodes)
+    c.tool("delete", job, failed, c.via_nodes)
     unknown = set(re.findall(r"coolbeans_\w+", RULES.read_text())) - told
     equal(unknown, {f"coolbeans_certificate_{kind}_timestamp_seconds" for kind in ("expiry", "renewal")}, "names in the rules that nobody tells")
 

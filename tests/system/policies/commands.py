@@ -4,6 +4,7 @@
 import contextlib
 import os
 import pty
+import socket
 import time
 
 from cbtest import testing
@@ -222,7 +223,8 @@ def holders_and_limits_are_shown(options):
         address = "{}:{}".format(*client.sock.getsockname())
         found = c.tool.json("show", job, c.via_proxy)
         equal((found["holder"], found["holder_proxy"]), (address, c.listen), "the holder")
-        check(f"holder    {address}, through the proxy at {c.listen}" in tool.text("show", job), "the holder as text")
+        line = f"holder    {address} on {socket.gethostname()[:40]}, through the proxy at {c.listen}"
+        check(line in tool.text("show", job), "the holder as text")
         found = c.tool.json("show", job, c.via_proxy, identity="none")
         equal((found["state"], found["holder"]), ("reserved", None), "show without access to the nodes")
         equal(tool.json("tubes")["tubes"][0]["throttle"], "concurrency", "the throttle")
