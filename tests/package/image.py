@@ -223,6 +223,8 @@ def the_dashboard_opens_on_the_host(net):
     printed = manual.follow("docs/operations/containers.md#open-the-dashboard", lambda text: start("published", text))
     equal(manual.block("docs/operations/containers.md#open-the-dashboard").steps()[0][0], command.strip(), "the README")
     url, address, secret = re.search(r"http://(\S+?)/(\w+)/", printed).group(0, 1, 2)
+    # A new link gets its IPv6 address after a second or two, and Chromium then cancels all requests under way.
+    until("settled addresses", 60, lambda: b"tentative" not in subprocess.check_output(["ip", "address"]))
     with Browser() as browser:
         browser.get(url)
         browser.sees("table", "invoices")
