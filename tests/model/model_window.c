@@ -306,6 +306,8 @@ void model_note_recent(struct model *m,
     const struct model_conn *c = put.conn;
     const struct model_recent *earlier = model_find_recent(m, c->used, q);
     if (earlier != NULL) {
+        is_unmatched |= m->level >= JSM_LEVEL_MOVE && earlier->is_unmatched &&
+                        equals_open_put(m, &earlier->put);
         drop_recent(m, (uint32_t)(earlier - m->recent));
     }
     put.conn = NULL;

@@ -90,7 +90,7 @@ struct jsm_recent {
     uint64_t put_ns;
     uint64_t session, conn_seq;
     struct cb_list link;
-    bool is_unmatched; /* it has not used up an earlier put */
+    bool is_unmatched; /* it, or a put that it follows, has not used up an earlier put */
     bool is_retained;  /* it stays only for an equal open put */
     uint8_t digest[CB_SHA256_SIZE];
 };

@@ -56,9 +56,19 @@ static bool is_over_limit(const struct jsm *m)
            jsm_limit_now(m, JSM_LIMIT_REMEMBERED);
 }
 
+/* A resend that overtakes the close of its put uses up no put. Each further resend uses up only
+ * one, so it inherits that debt, or the put that is left open would absorb a separate one. */
+static bool is_resend_ahead(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE])
+{
+    const struct jsm_recent *r = jsm_recent_find(m, digest);
+    return jsm_has(m, JSM_RULE_RESEND_STAYS_AHEAD) && r != NULL && r->is_unmatched &&
+           cb_map_get(&m->windows->open_by_body, jsm_digest_slot(digest)) != NULL;
+}
+
 void jsm_recent_note(const struct jsm_put *p, const uint8_t digest[CB_SHA256_SIZE])
 {
     struct jsm *m = p->tube->machine;
+    bool is_unmatched = !p->is_resend || is_resend_ahead(m, digest);
     struct jsm_recent *earlier = in_slot(m, digest);
     if (earlier != NULL) {
         forget(m, earlier);
@@ -68,7 +78,7 @@ void jsm_recent_note(const struct jsm_put *p, const uint8_t digest[CB_SHA256_SIZ
                                 .put_ns = m->now_ns,
                                 .session = p->conn->session->id,
                                 .conn_seq = p->conn->seq,
-                                .is_unmatched = !p->is_resend};
+                                .is_unmatched = is_unmatched};
     memcpy(fields.digest, digest, CB_SHA256_SIZE);
     jsm_mark(m, &add(m, &fields)->stored);
 }

@@ -66,6 +66,28 @@ static void nor_does_a_first_copy_whose_failure_is_reported_last(void **state)
                            "d2> tracked 0 0 5 a => INSERTED 3");
 }
 
+/* The second copy overtakes the close of the first, and the third uses up only one of them. */
+#define OVERTAKEN                                                                                  \
+    "c1> tracked 0 0 5 a; c2> tracked 0 0 5 a => INSERTED 2; c1> half-close; c2> half-close\n"     \
+    "c3> tracked 0 0 5 a => INSERTED 1; c1> doubt; c2> doubt; c3> received\n"
+
+static void nor_does_a_copy_that_overtook_a_close(void **state)
+{
+    jsm_script_run(*state, "level 10\n" OVERTAKEN "c3> tracked 0 0 5 a => INSERTED 3");
+}
+
+static void below_level_10_that_copy_stays_in_doubt(void **state)
+{
+    jsm_script_run(*state, "level 9\n" OVERTAKEN "c3> tracked 0 0 5 a => INSERTED 2");
+}
+
+static void resends_of_two_failed_puts_do_not_use_each_other_up(void **state)
+{
+    jsm_script_run(*state, "level 10; c1> tracked 0 0 5 a; c2> tracked 0 0 5 a; expire p1\n"
+                           "d1> tracked 0 0 5 a => INSERTED 1; d2> tracked 0 0 5 a => INSERTED 2\n"
+                           "d1> doubt; d2> received; d2> tracked 0 0 5 a => INSERTED 1");
+}
+
 /* ---- a reply that the client's host has acknowledged ---- */
 
 static void an_acknowledged_reply_survives_a_crash_of_its_proxy(void **state)
@@ -223,6 +245,9 @@ int main(void)
         TEST(puts_that_fail_together_do_not_use_each_other_up),
         TEST(copies_through_several_proxies_leave_no_put_in_doubt),
         TEST(nor_does_a_first_copy_whose_failure_is_reported_last),
+        TEST(nor_does_a_copy_that_overtook_a_close),
+        TEST(below_level_10_that_copy_stays_in_doubt),
+        TEST(resends_of_two_failed_puts_do_not_use_each_other_up),
         TEST(an_acknowledged_reply_survives_a_crash_of_its_proxy),
         TEST(a_later_reset_still_puts_it_in_doubt),
         TEST(a_proxy_that_is_back_has_time_to_report_a_failure),

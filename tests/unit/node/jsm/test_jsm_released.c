@@ -47,7 +47,7 @@ static const struct {
     [7] = {420, 0x6459fa6c057d50d8, 0x5a7d11874ed8b3bc},
     [8] = {100, 0x7ff1c37a9afb33f3, 0xc78adb561dd3a883},
     [9] = {40, 0x250bb3d1a551946a, 0x8153b5700781879c},
-    [10] = {40, 0x3de089b28fc59ce7, 0x572e12c7e462d509},
+    [10] = {80, 0x7b3a098737a5a592, 0xf8287e697fa757ee},
 };
 
 #define FOLD(digest, ...)                                                                          \
