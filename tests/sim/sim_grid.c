@@ -194,6 +194,10 @@ static void play_past(struct run *r)
         await_replies(s, kick(r, "missed"));
         run_for(s, SECONDS(4));
         set_speeds(r, 1);
+        /* The row must begin as with 0.8.0, because the moment of a stop decides its reruns. */
+        for (uint32_t i = 0; i < r->n_followers; i++) {
+            r->followers[i]->is_old = true;
+        }
         grid_start(&r->load, GRID_DRAINER, "missed", 1, 0, 0);
         while (r->load.deleted < s->options.grid.jobs) {
             run_for(s, TICK_NS);
