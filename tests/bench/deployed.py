@@ -8,6 +8,7 @@
     sessions   4 active proxies, alone and among 1,000 sessions
     distance   a delayed network between the nodes and a slow fsync; the data is on tmpfs, and the limit 1 GiB
     single     one proxy without TLS: throughput, and the latency of a lone client
+    one_host   `coolbeans serve` beside a beanstalkd with a binlog, by default and with -f0 (this build only)
     start      the CPU time in which a node loads 5,000,000 jobs; needs 3 GiB of memory and 4 GB of disk space
     rolling    state transfers in a rolling restart with 1,000,000 jobs under load (one run)
     valkey     peers.py with Valkey (this build only)
@@ -25,9 +26,10 @@ import time
 
 import rounds
 import versus
-from cbtest import generator
+from cbtest import generator, serve
 from cbtest.bundles import FleetBundles
 from cbtest.distance import start_far_apart
+from cbtest.ports import free_port
 from cbtest.slow_disks import slow_down_syncs
 from cbtest.testing import check, equal, until
 
@@ -35,6 +37,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 OLD, NEW = versus.OLD, versus.NEW
 PATIENCE_S = 1800
 LOOP, LEADER = "event loop, us per cycle", "leader, us per cycle"
+PER_CORE, PROXIES = "cycles/s for a core of the leader", "proxies, % of the daemons' CPU time"
 
 
 def cluster(options, build, *node_args, work=None, **how):
@@ -70,20 +73,24 @@ def leader_cost(options, c, clients):
         # Without --keep, the generator's clean-up would count as the leader's work.
         return rounds.load(options, ",".join(c.proxies.values()), *rounds.cycle(clients), "--keep")
 
+    def cpu_by_daemon():
+        return {name: rounds.cpu_seconds(pid) for name, pid in c.pids().items()}
+
     run()  # a new cluster is still creating its log files
     leader = c.leader()
     pid = c.pids()[leader]
     with c.client() as observer:
-        deleted, before, total = observer.stats()["cmd-delete"], thread_seconds(pid), rounds.cpu_seconds(pid)
+        deleted, before, began = observer.stats()["cmd-delete"], thread_seconds(pid), cpu_by_daemon()
         figures = rounds.columns(run())
-        total = rounds.cpu_seconds(pid) - total
+        spent = {name: seconds - began[name] for name, seconds in cpu_by_daemon().items()}
         used = {thread: seconds - before.get(thread, 0) for thread, seconds in thread_seconds(pid).items()}
         cycles = observer.stats()["cmd-delete"] - deleted
     equal(c.leader(), leader, "the leader after the round")
     loop = sum(seconds for (thread, _), seconds in used.items() if thread == pid)
     if io := [seconds for (_, name), seconds in used.items() if name.startswith("rpc-")]:
         figures["busiest I/O thread, %"] = 100 * max(io) / max(sum(io), 1e-9)
-    return {**figures, LOOP: 1e6 * loop / cycles, LEADER: 1e6 * total / cycles}
+    return {**figures, LOOP: 1e6 * loop / cycles, LEADER: 1e6 * spent[leader] / cycles, PER_CORE: cycles / spent[leader],
+            PROXIES: 100 * sum(spent[name] for name in c.proxies) / sum(spent.values())}
 
 
 def fleet_cost(options, build, proxies, tls, *node_args):
@@ -94,7 +101,7 @@ def fleet_cost(options, build, proxies, tls, *node_args):
 
 
 def fleet(options):
-    keys = [LOOP, LEADER, "jobs/s", "put p99 ms"]
+    keys = [LOOP, LEADER, PER_CORE, PROXIES, "jobs/s", "put p99 ms"]
     rounds.header("proxies", "build", *keys)
     for proxies, tls in (50, True), (50, False), (1, True), (1, False):
         compare(options, f"{proxies}, {'with' if tls else 'without'} TLS",
@@ -160,6 +167,28 @@ def single(options):
             compare(options, label, lambda c, load=load: measure(c, load), keys, clusters)
 
 
+def one_host(options):
+    loads = {"one producer": ["-P", 1], "one producer, 100 puts in flight": ["-P", 1, "--pipeline", 100],
+             "64 producers": ["-P", 64]}
+
+    def measure(start_server, load):
+        """Starts a new server, so that no round inherits a backlog."""
+        with serve.rig(options, "serve") as c:
+            return rounds.columns(rounds.load(options, start_server(c), "put", *load, "--keep"))
+
+    def beanstalkd(c, *args):
+        address = f"127.0.0.1:{free_port()}"
+        c.beanstalkd("beanstalkd", *args, address=address).close()
+        return address
+
+    servers = {"serve": lambda c: serve.start(c, "serve", "-l", "127.0.0.1", "-p", free_port(), "-b", c.dir / "data"),
+               "beanstalkd": lambda c: beanstalkd(c, "-f", 50), "beanstalkd -f0": lambda c: beanstalkd(c, "-f0")}
+    rounds.header("puts/s (serve / this server)", *servers)
+    for label, load in loads.items():
+        results = rounds.alternate(options, servers, lambda server, load=load: measure(server, load))
+        rounds.row(label, *(rounds.cell(results, name, "jobs/s", name != "serve" and ("serve", name)) for name in servers))
+
+
 def fill(options, c, jobs):
     generator.run(options.bin, c.listen, "put", "-P", 8, "--pipeline", 500, "--jobs", jobs, "--keep",
                   timeout=PATIENCE_S)
@@ -218,7 +247,7 @@ def valkey(options):
 
 
 def main():
-    tables = {table.__name__: table for table in (fleet, threads, sessions, distance, single, start, rolling, valkey)}
+    tables = {table.__name__: table for table in (fleet, threads, sessions, distance, single, one_host, start, rolling, valkey)}
     p = rounds.parser(__doc__)
     versus.add_options(p)
     p.add_argument("--scale", type=float, default=1, help="multiplies the jobs of `start` and `rolling`")
