@@ -26,7 +26,7 @@ def measure(c, *words):
             sent = time.monotonic()
             client.put(b"x")
             waits.append(time.monotonic() - sent)
-            time.sleep(0.005)
+            time.sleep(0.005)  # the puts are a probe, not a load
         seconds, p99_ms = time.monotonic() - began, 1000 * sorted(waits)[len(waits) * 99 // 100]
         say(f"{words[0]}: {seconds:.1f} s; {len(waits)} puts beside it, with a p99 of {p99_ms:.0f} ms")
         equal(process.returncode, 0, f"the exit status after {process.stderr.read()}")

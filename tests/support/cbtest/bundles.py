@@ -1,10 +1,10 @@
 """A CA and one directory for each host, made by `coolbeans cluster new` and `coolbeans install --root`."""
 
-import glob
 import signal
 
 import grpc
 
+from cbtest.clocks import fake_clock
 from cbtest.testing import Failure, until
 
 SOON_S = 30
@@ -12,8 +12,7 @@ SOON_S = 30
 
 def days_ago(days):
     """Returns the command prefix that sets the clock back."""
-    return ["env", "LD_PRELOAD=" + glob.glob("/usr/lib/*/faketime/libfaketime.so.1")[0], f"FAKETIME=-{days}d",
-            "ASAN_OPTIONS=verify_asan_link_order=0"]  # a sanitized program otherwise refuses a preloaded library
+    return ["env", *(f"{name}={value}" for name, value in fake_clock(f"-{days}d").items())]
 
 
 class Bundles:

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Nodes that restart without a reboot measure their downtime, whatever their wall clocks show (ADR 9)."""
 
-import glob
 import time
 
 from cbtest import testing
+from cbtest.clocks import fake_clock
 from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.testing import check, equal, until
 
@@ -19,9 +19,7 @@ class Timed:
     def __init__(self, c):
         self.c = c
         for name in c.names:
-            c.env[name] = {"LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME_NO_CACHE": 1,
-                           "FAKETIME_TIMESTAMP_FILE": c.dir / "wall", "FAKETIME_DONT_FAKE_MONOTONIC": 1,
-                           "ASAN_OPTIONS": "verify_asan_link_order=0"}
+            c.env[name] = fake_clock(file=c.dir / "wall")
         self.set_wall_clocks(0)
         with c.start_all().client() as client:
             self.before = time.monotonic()

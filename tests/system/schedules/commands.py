@@ -2,7 +2,6 @@
 """Schedules put the jobs that they describe, and survive export, backup, restore and recover."""
 
 import datetime
-import glob
 import json
 import pathlib
 import shutil
@@ -14,6 +13,7 @@ import uuid
 
 import read_backup
 from cbtest import testing
+from cbtest.clocks import fake_clock
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
@@ -39,11 +39,6 @@ def show(c, name):
 
 def seconds(text):
     return int(datetime.datetime.fromisoformat(text).timestamp())
-
-
-def fake_clock(offset):
-    return {"LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME": offset,
-            "FAKETIME_DONT_FAKE_MONOTONIC": 1, "ASAN_OPTIONS": "verify_asan_link_order=0"}
 
 
 def jobs_are_as_described(options):

@@ -6,9 +6,10 @@ import random
 import time
 
 from cbtest import testing
+from cbtest.clocks import fake_clock
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, say, until
-from commands import fake_clock, schedule, seconds, show
+from commands import schedule, seconds, show
 
 
 def every_second_through_leader_kills(options):

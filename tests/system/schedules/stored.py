@@ -10,10 +10,10 @@ import subprocess
 import time
 
 from cbtest import testing
+from cbtest.clocks import fake_clock
 from cbtest.cluster import Cluster
 from cbtest.testing import equal, until
 from commands import LINES, schedule, seconds, show
-from faults import fake_clock
 
 ARCHIVE = pathlib.Path(__file__).with_name("level-6.tar.xz")
 YEARLY = ["yearly", "--cron", "0 0 1 1 *", "--tube", "years", "{{time}}"]

@@ -6,7 +6,6 @@ there; also when all nodes are killed again and again during their first start.
 --make NAME writes such a file, from a cluster of the programs in --bin.
 """
 
-import glob
 import lzma
 import pathlib
 import random
@@ -17,6 +16,7 @@ import stored_policies
 
 from cbtest import rpc, testing
 from cbtest.beanstalk import Refused
+from cbtest.clocks import fake_clock
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, say, until
 
@@ -205,8 +205,7 @@ def make(options):
     """The nodes' wall clocks are decades ahead, so that no window of a policy ends while the archive is in use."""
     c = stored_cluster(options, "make")
     for name in c.names:
-        c.env[name] = {"LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME": "+30y",
-                       "FAKETIME_DONT_FAKE_MONOTONIC": 1}
+        c.env[name] = fake_clock("+30y")
     with c:
         fill_level_3(c)
         stored_policies.fill_first(c)

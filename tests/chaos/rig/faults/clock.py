@@ -5,11 +5,8 @@ Drawn without those that end nodes: after a majority was down two wall clocks th
 (docs/reference/guarantees.md, "Not promised"). The simulator mixes them, and knows when that was so.
 """
 
-import pathlib
-
+from cbtest.clocks import fake_clock
 from rig.faults.base import Base
-
-LIBRARY = "/usr/lib/*-linux-gnu/faketime/libfaketimeMT.so.1"
 
 
 def clock_file(rig, name):
@@ -18,10 +15,8 @@ def clock_file(rig, name):
 
 def environment(rig, name):
     """Of a node whose wall clock can be set. The library looks at the file each time."""
-    libraries = sorted(pathlib.Path("/").glob(LIBRARY[1:]))
     clock_file(rig, name).write_text("+0\n")
-    return {"LD_PRELOAD": str(libraries[0]), "FAKETIME_TIMESTAMP_FILE": str(clock_file(rig, name)),
-            "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_NO_CACHE": "1", "DONT_FAKE_MONOTONIC": "1"}
+    return {**fake_clock(file=clock_file(rig, name)), "DONT_FAKE_MONOTONIC": "1"}
 
 
 class Fault(Base):

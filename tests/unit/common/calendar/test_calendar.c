@@ -181,7 +181,7 @@ static void a_failed_read_of_a_zone_is_repeated(void **state)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
     assert_null(without_descriptors);
     for (unsigned i = 0; i < 500 && zone_files_get(&files, name) == NULL; i++) {
-        (void)usleep(10000);
+        (void)usleep(10000); /* the read is repeated only in the next second */
     }
     assert_non_null(zone_files_get(&files, name));
     zone_files_fini(&files);
