@@ -32,7 +32,9 @@ void history_members_search(struct history_members *m, const struct ctl_targets 
             continue; /* a removed member misses the changes of `keep` */
         }
         struct history_member *to = &m->v[m->n++];
-        *to = (struct history_member){.may_be_slow = s->has_timed_out};
+        /* Only --timeout makes the tool wait for a member that the leader finds unhealthy. */
+        bool is_awaited = s->trouble[0] == '\0' || ctl_rpc_given_timeout() != 0;
+        *to = (struct history_member){.may_be_slow = s->has_timed_out && is_awaited};
         memcpy(to->name, s->grpc, sizeof(to->name));
         if (s->name[0] != '\0') {
             memcpy(to->name, s->name, sizeof(s->name));

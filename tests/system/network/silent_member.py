@@ -6,12 +6,14 @@ import time
 
 from cbtest import testing
 from cbtest.cluster import Cluster
-from cbtest.testing import say, until
+from cbtest.testing import check, say, until
+
+SHOW_MISSING = "show 999999"
 
 
-def took(tool, command):
+def took(tool, command, *flags):
     began = time.monotonic()
-    tool(*command.split())
+    tool(*command.split(), *flags, code=1 if command == SHOW_MISSING else 0)
     return time.monotonic() - began
 
 
@@ -21,7 +23,7 @@ def commands_do_not_wait_for_a_frozen_member(options):
         with c.client() as client:
             job = client.put(b"order")
         frozen, (second, third) = c.leader(), c.followers()
-        commands = ("put default x", "tubes", f"show {job}", "policy list", "policy set mail keep=1h")
+        commands = ("put default x", "tubes", f"show {job}", SHOW_MISSING, "policy list", "policy set mail keep=1h")
         before = {command: min(took(c.tool.using(c.via_nodes), command) for _ in range(2)) for command in commands}
         c.signal(frozen, signal.SIGSTOP)
         until("another leader", 60, lambda: any(c.status(name).get("serving") for name in (second, third)))
@@ -34,6 +36,8 @@ def commands_do_not_wait_for_a_frozen_member(options):
                     say(f"{','.join(order)}: {command}: {seconds:.2f} s; before: {before[command]:.2f} s")
                     return seconds < before[command] + 0.9
                 until(f"a quick '{command}'", 60, is_quick)
+        waited = took(c.tool.using(c.via_nodes), SHOW_MISSING, "--timeout", "3s")
+        check(waited >= 3, f"--timeout gave the member's history only {waited:.2f} s")
         c.kill(frozen)
 
 
