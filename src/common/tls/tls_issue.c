@@ -177,10 +177,19 @@ bool tls_issue_shares_ca(struct cb_span a, struct cb_span b)
     return is_found;
 }
 
-uint64_t tls_issue_expires_s(struct cb_span pem)
+struct tls_validity tls_issue_validity(struct cb_span pem)
 {
     STACK_OF(X509) *certs = tls_x509_read_all(pem);
-    uint64_t at = sk_X509_num(certs) > 0 ? tls_x509_expires_s(sk_X509_value(certs, 0)) : 0;
+    struct tls_validity validity = {0};
+    if (sk_X509_num(certs) > 0) {
+        validity.from_s = tls_x509_valid_from_s(sk_X509_value(certs, 0));
+        validity.until_s = tls_x509_expires_s(sk_X509_value(certs, 0));
+    }
     tls_x509_free_all(certs);
-    return at;
+    return validity;
+}
+
+uint64_t tls_issue_expires_s(struct cb_span pem)
+{
+    return tls_issue_validity(pem).until_s;
 }

@@ -40,6 +40,8 @@ bool tls_issue_revokes(struct cb_span identity, const char *name);
 
 /* Whether the last certificate of `a`, which tls_issue makes the CA's, is among those of `b`. */
 bool tls_issue_shares_ca(struct cb_span a, struct cb_span b);
+/* Returns the period of the first certificate in `pem`, or zeros if there is none. */
+struct tls_validity tls_issue_validity(struct cb_span pem);
 /* When the first certificate in `pem` expires; 0: there is none. */
 uint64_t tls_issue_expires_s(struct cb_span pem);
 

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_config_text.h"
 #include "common/sys/cb_file.h"
@@ -391,6 +392,18 @@ static void tell(const struct authority *a, const struct holder *h, time_t until
            : h->ns[0] != '\0'       ? " in the namespace "
                                     : "",
            h->address.host, h->ns, date);
+}
+
+uint64_t authority_issued_days(const struct authority *a, const struct holder *h)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    struct tls_validity v = {0};
+    if (cb_file_read_default(files_path("%s/%s.bundle", a->dir, h->name).text, TLS_FILE_MAX,
+                             &text)) {
+        v = tls_issue_validity(cb_buf_span(&text));
+    }
+    cb_buf_fini(&text);
+    return cb_excess(v.until_s, v.from_s + TLS_DAY_S) / TLS_DAY_S; /* the reverse of `lasting` */
 }
 
 bool authority_issue(struct authority *a,

@@ -52,6 +52,8 @@ CB_MUST_USE bool authority_open(struct authority *a, struct cb_buf *error);
 CB_MUST_USE bool authority_save(const struct authority *a, struct cb_buf *error);
 void authority_fini(struct authority *a);
 
+/* Returns the days for which the holder's bundle in the directory was issued, or 0 without one. */
+uint64_t authority_issued_days(const struct authority *a, const struct holder *h);
 /* Writes the holder's bundle, with new keys, and prints a line about it. */
 CB_MUST_USE bool
 authority_issue(struct authority *a, const struct holder *h, uint64_t days, struct cb_buf *error);

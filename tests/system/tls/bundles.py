@@ -2,12 +2,14 @@
 """The commands of the TLS guide create a cluster, grow it, renew its certificates and change its CA under load.
 A wrong bundle changes nothing."""
 
+import datetime
+import pathlib
 import signal
 import socket
 import subprocess
 
 from cbtest import testing
-from cbtest.bundles import Bundles
+from cbtest.bundles import Bundles, days_ago
 from cbtest.checker import check as violations
 from cbtest.cluster import Cluster
 from cbtest.load import Load
@@ -116,6 +118,22 @@ def mistakes(options):
         make_mistakes(c)
 
 
+def a_renewal_keeps_a_longer_lifetime(options):
+    def days(*words):
+        until_date = c.tool("cluster", *words, "--dir", "shop").stdout.split("valid until ")[1].split()[0]
+        return round((datetime.date.fromisoformat(until_date) - datetime.date.today()).days, -1)  # midnight may pass
+
+    with Cluster(options, "lifetime", nodes=1, tls=True, start=False) as c:
+        c.tool("cluster", "bundle", "--dir", "shop", "operator", "backups", "--days", 3650, prefix=days_ago(500))
+        equal([days("renew", "backups") for _ in range(2)], [3650, 3650], "the days without --days")
+        equal(days("renew", "backups", "--days", 30), 30, "the days that were given")
+        equal(days("renew", "backups"), 730, "the days after a shorter lifetime")
+        for damage in pathlib.Path.unlink, lambda path: path.write_text("spoilt"):
+            days("renew", "backups", "--days", 3650)
+            damage(c.tls.bundle("backups"))
+            equal(days("renew", "backups"), 730, "the days without the earlier bundle")
+
+
 def install_checks_the_flags_of_the_service(options):
     with Cluster(options, "flags", nodes=1, tls=True, start=False) as c:
         c.tls.install("n1")
@@ -160,4 +178,4 @@ def make_mistakes(c):
 
 
 if __name__ == "__main__":
-    testing.main([life, a_directory, install_checks_the_flags_of_the_service, mistakes])
+    testing.main([life, a_directory, a_renewal_keeps_a_longer_lifetime, install_checks_the_flags_of_the_service, mistakes])

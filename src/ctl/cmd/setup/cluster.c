@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/cb_math.h"
 #include "ctl/cli/cli.h"
 #include "ctl/pki/authority.h"
 
@@ -32,8 +33,14 @@ static bool issue(struct cli *cli, struct authority *a, const struct holder *h)
     const struct ca_options *o = cli->options;
     /* A cluster that is left alone must keep running, but a person's access should end. */
     bool is_host = h->role == TLS_ROLE_NODE || h->role == TLS_ROLE_PROXY;
-    uint64_t default_days = is_host ? HOST_DAYS : PERSON_DAYS;
-    return authority_issue(a, h, o->days != 0 ? o->days : default_days, &cli->error);
+    uint64_t days = is_host ? HOST_DAYS : PERSON_DAYS;
+    if (o->days != 0) {
+        days = o->days;
+    } else if (!a->is_new) {
+        /* A shorter one would end no access, because the earlier bundle stays valid. */
+        days = cb_max(days, authority_issued_days(a, h));
+    }
+    return authority_issue(a, h, days, &cli->error);
 }
 
 static bool issue_all(struct cli *cli, struct authority *a)
@@ -240,8 +247,8 @@ const struct cli_command cmd_cluster_renew = {
     .most = INT_MAX,
     .summary = "reissue bundles with new certificates",
     .description = "Reissues the named bundles, or all of them, with new keys and certificates. "
-                   "An earlier --days is not remembered: without that option, each bundle gets the "
-                   "default lifetime.",
+                   "Without --days, each gets the default lifetime, or that of its file in the "
+                   "directory if that is longer.",
     .examples = "coolbeans cluster renew --dir prod",
     .effect = CLI_CHANGES,
     CLI_OPTIONS(ca_options, ca_flags),
