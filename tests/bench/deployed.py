@@ -89,7 +89,8 @@ def leader_cost(options, c, clients):
     loop = sum(seconds for (thread, _), seconds in used.items() if thread == pid)
     if io := [seconds for (_, name), seconds in used.items() if name.startswith("rpc-")]:
         figures["busiest I/O thread, %"] = 100 * max(io) / max(sum(io), 1e-9)
-    return {**figures, LOOP: 1e6 * loop / cycles, LEADER: 1e6 * spent[leader] / cycles, PER_CORE: cycles / spent[leader],
+    return {**figures, LOOP: 1e6 * loop / cycles, LEADER: 1e6 * spent[leader] / cycles,
+            PER_CORE: cycles / spent[leader],
             PROXIES: 100 * sum(spent[name] for name in c.proxies) / sum(spent.values())}
 
 
@@ -186,7 +187,8 @@ def one_host(options):
     rounds.header("puts/s (serve / this server)", *servers)
     for label, load in loads.items():
         results = rounds.alternate(options, servers, lambda server, load=load: measure(server, load))
-        rounds.row(label, *(rounds.cell(results, name, "jobs/s", name != "serve" and ("serve", name)) for name in servers))
+        rounds.row(label, *(rounds.cell(results, name, "jobs/s", None if name == "serve" else ("serve", name))
+                            for name in servers))
 
 
 def fill(options, c, jobs):
@@ -247,7 +249,8 @@ def valkey(options):
 
 
 def main():
-    tables = {table.__name__: table for table in (fleet, threads, sessions, distance, single, one_host, start, rolling, valkey)}
+    tables = {table.__name__: table
+              for table in (fleet, threads, sessions, distance, single, one_host, start, rolling, valkey)}
     p = rounds.parser(__doc__)
     versus.add_options(p)
     p.add_argument("--scale", type=float, default=1, help="multiplies the jobs of `start` and `rolling`")

@@ -178,4 +178,5 @@ def make_mistakes(c):
 
 
 if __name__ == "__main__":
-    testing.main([life, a_directory, a_renewal_keeps_a_longer_lifetime, install_checks_the_flags_of_the_service, mistakes])
+    testing.main([life, a_directory, a_renewal_keeps_a_longer_lifetime, install_checks_the_flags_of_the_service,
+                  mistakes])
