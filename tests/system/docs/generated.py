@@ -5,6 +5,7 @@ Commands, options and policy keys come from the help, which the programs print f
 Metrics come from a running node and proxy.
 """
 
+import collections
 import difflib
 import json
 import re
@@ -22,6 +23,7 @@ POLICY_KEY = re.compile(r"^  ([\w-]+=\S+)((?:\n {6}.*)+)", re.M)
 FLAGS_ONLY = {"config", "check-config", "version", "help"}  # deploy/manual/check.sh tests this list
 # The options of reference/cli.md, by their help, because some commands have a --dir or --nodes of their own.
 SHARED = re.compile(r"\s*(use the (dev )?cluster |limit each wait|do not prompt for|print JSON$|show this help)")
+FREQUENT = 5  # an option that this many commands share is described once
 USUAL_STATUS = " Exit status: 0 done, 1 refused or failed, 4 outcome unknown."  # reference/cli.md has it
 
 
@@ -59,12 +61,20 @@ def daemon_keys(text):
     return rows
 
 
-def option_list(text):
-    return "".join(f"- `{short + ', ' if short else ''}--{flag}{' ' + value if value else ''}`: {markdown(help_text)}\n"
-                   for short, flag, value, help_text in options_in(text) if not SHARED.match(help_text))
+def described_options(text):
+    """Returns {an option's line of the page: its flag}."""
+    return {f"- `{short + ', ' if short else ''}--{flag}{' ' + value if value else ''}`: {markdown(help_text)}\n": flag
+            for short, flag, value, help_text in options_in(text) if not SHARED.match(help_text)}
 
 
-def command(name, text):
+def option_list(text, frequent):
+    described = described_options(text)
+    flags = ", ".join(f"`--{flag}`" for line, flag in described.items() if line in frequent)
+    return "".join(line for line in described if line not in frequent) + (
+        f"- {flags}: see [above](#frequent-options)\n" if flags else "")
+
+
+def command(name, text, frequent):
     text, _, examples = text.partition("\nExamples:\n")
     usage, _, text = text.partition("\n")
     parts = [f"### coolbeans {name}\n", f"```text\n{usage}\n```\n"]
@@ -77,19 +87,21 @@ def command(name, text):
             parts.append(f"```text\n{paragraph.strip(chr(10))}\n```\n")
         else:
             parts.append(markdown(paragraph).removesuffix(USUAL_STATUS) + "\n")
-    return "\n".join(filter(None, [*parts, option_list(text), f"```text\n{textwrap.dedent(examples)}```\n"])) + "\n"
+    parts += option_list(text, frequent), f"```text\n{textwrap.dedent(examples)}```\n"
+    return "\n".join(filter(None, parts)) + "\n"
 
 
 def commands(options):
-    listed, text = [], ""
-    for title, rows in re.findall(r"^(\w.*):\n((?:  .*\n)+)", output(options, "coolbeans", "help", "--all"), re.M):
-        names = re.findall(r"^  (\S+(?: \S+)?)  ", rows, re.M)
-        text += f"## {title}\n\n"
-        for name in names:
-            text += command(name, output(options, "coolbeans", "help", *name.split()))
-        listed += names
+    sections = {title: re.findall(r"^  (\S+(?: \S+)?)  ", rows, re.M) for title, rows
+                in re.findall(r"^(\w.*):\n((?:  .*\n)+)", output(options, "coolbeans", "help", "--all"), re.M)}
+    helps = {name: output(options, "coolbeans", "help", *name.split()) for names in sections.values() for name in names}
     described = json.loads(output(options, "coolbeans", "help", "--json"))["commands"]
-    equal(listed, [entry["name"] for entry in described], "the commands")
+    equal(list(helps), [entry["name"] for entry in described], "the commands")
+    uses = collections.Counter(line for text in helps.values() for line in described_options(text))
+    frequent = [line for line, count in uses.items() if count >= FREQUENT]
+    text = "## Frequent options\n\nEach command names those that it takes.\n\n" + "".join(frequent) + "\n"
+    for title, names in sections.items():
+        text += f"## {title}\n\n" + "".join(command(name, helps[name], frequent) for name in names)
     return text
 
 
