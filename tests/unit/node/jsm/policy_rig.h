@@ -89,4 +89,17 @@ static inline uint64_t counted(struct jsm_script *s, uint32_t policy, enum cb_po
     return jsm_read_policy_counts(jsm_script_machine(s), policy)[action];
 }
 
+static inline void finish(struct jsm_script *s, const char *text)
+{
+    jsm_script_run(s, text);
+    jsm_script_destroy(s);
+}
+
+static inline struct jsm_job_view job_of(struct jsm_script *s, uint64_t id)
+{
+    struct jsm_job_view v;
+    assert_true(jsm_read_job(jsm_script_machine(s), id, &v));
+    return v;
+}
+
 #endif

@@ -17,19 +17,6 @@ static struct jsm_script *start(void **state, const struct cb_policy *policy, co
     return s;
 }
 
-static void finish(struct jsm_script *s, const char *text)
-{
-    jsm_script_run(s, text);
-    jsm_script_destroy(s);
-}
-
-static struct jsm_job_view job_of(struct jsm_script *s, uint64_t id)
-{
-    struct jsm_job_view v;
-    assert_true(jsm_read_job(jsm_script_machine(s), id, &v));
-    return v;
-}
-
 /* Returns an operator's move of a job of `default`, as that job is now. */
 static struct cb_command seen(struct jsm_script *s, uint64_t id, const char *to)
 {
