@@ -148,7 +148,7 @@ struct path files_unused_name(const char *path)
     return name;
 }
 
-bool files_move(const char *from, const char *to, struct cb_buf *error)
+static bool move(const char *from, const char *to, struct cb_buf *error)
 {
     if (rename(from, to) != 0) {
         return errno == ENOENT || failed("rename", from, errno, error);
@@ -161,5 +161,5 @@ bool files_move(const char *from, const char *to, struct cb_buf *error)
 
 bool files_set_aside(const char *path, struct cb_buf *error)
 {
-    return files_move(path, files_unused_name(path).text, error);
+    return move(path, files_unused_name(path).text, error);
 }

@@ -35,8 +35,6 @@ CB_MUST_USE bool files_make_parents(const char *path, struct cb_buf *error);
 bool files_has_text(const char *path, struct cb_span text);
 /* Returns PATH.DATE-TIME, with a further number if that exists. */
 struct path files_unused_name(const char *path);
-/* Renames a file or directory and prints that. A missing `from` is no failure. */
-CB_MUST_USE bool files_move(const char *from, const char *to, struct cb_buf *error);
 /* Renames it to PATH.DATE-TIME and says so. Nothing there is no failure. */
 CB_MUST_USE bool files_set_aside(const char *path, struct cb_buf *error);
 
