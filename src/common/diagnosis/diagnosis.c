@@ -270,7 +270,7 @@ static struct cause explain_waiting(const struct wire_tube_row *t, const struct 
     if (diagnosis_has_overdue_run(t)) {
         return (struct cause){TUBE_HELD, trouble_if(is_slow, CONCERN_NOTICE)};
     }
-    if (t->reserved > 0 && f->quiet_ms >= MINUTE_MS) {
+    if (t->reserved > 0 && (f->quiet_ms >= MINUTE_MS || diagnosis_has(d, SYMPTOM_STALLED))) {
         return (struct cause){TUBE_HELD, by_age};
     }
     if (is_slow) {

@@ -54,14 +54,20 @@ void cli_wrap(struct cb_buf *out, const char *prefix, struct cb_span text, size_
         cb_buf_printf(out, "%s%.*s\n", prefix, CTL_TEXT(text));
         return;
     }
-    size_t indent = strlen(prefix);
-    const uint8_t *command = memmem(text.ptr, text.len, COMMAND, strlen(COMMAND));
-    size_t prose_len = command != NULL ? (size_t)(command - text.ptr) + 1 : text.len;
     cb_buf_append_str(out, prefix);
-    append_words(out, cb_span(text.ptr, prose_len), (struct layout){indent, width, false});
+    append_words(out, text, (struct layout){strlen(prefix), width, false});
+}
+
+void cli_wrap_advice(struct cb_buf *out, const char *prefix, struct cb_span text, size_t width)
+{
+    const uint8_t *command =
+        width > 0 && text.len > 0 ? memmem(text.ptr, text.len, COMMAND, strlen(COMMAND)) : NULL;
+    size_t prose_len = command != NULL ? (size_t)(command - text.ptr) + 1 : text.len;
+    cli_wrap(out, prefix, cb_span(text.ptr, prose_len), width);
     if (command != NULL) {
-        cb_buf_printf(out, "%*s", (int)indent + 2, "");
+        size_t indent = strlen(prefix) + 2;
+        cb_buf_printf(out, "%*s", (int)indent, "");
         append_words(out, cb_span(command + strlen(BEFORE_COMMAND), text.len - prose_len - 1),
-                     (struct layout){indent + 2, width, true});
+                     (struct layout){indent, width, true});
     }
 }

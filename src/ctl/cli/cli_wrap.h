@@ -7,9 +7,11 @@
 
 #include "common/base/cb_buf.h"
 
-/* Appends `prefix`, `text` and a line end. Further lines are indented as far as the prefix. A final
- * command, as in "See: coolbeans tubes", gets lines of its own that a shell accepts. With a `width`
- * of 0, the text stays on one line. */
+/* Appends `prefix`, `text` and a line end. Further lines are indented as far as the prefix. With a
+ * `width` of 0, the text stays on one line. */
 void cli_wrap(struct cb_buf *out, const char *prefix, struct cb_span text, size_t width);
+/* Does the same, but a final command, as in "See: coolbeans tubes", gets lines of its own that a
+ * shell accepts. No user's text may come before that command, since it could pose as one. */
+void cli_wrap_advice(struct cb_buf *out, const char *prefix, struct cb_span text, size_t width);
 
 #endif

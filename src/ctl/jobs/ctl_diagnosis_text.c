@@ -51,7 +51,7 @@ static const struct wording limit_attempts = {
     .command = "jobs",
     .arguments = " --retrying"};
 static const struct wording raise_ttr = {
-    .advice = "Raise the TTR of the jobs, or let the workers touch them",
+    .advice = "If the workers hang, restart them. Otherwise raise the TTR, or touch the jobs",
     .command = "workers",
     .arguments = ""};
 static const struct wording stop_expiry = {
@@ -94,6 +94,12 @@ static void describe_failing(struct cb_buf *out, const struct wire_tube_row *t)
                       t->progress.failed_jobs);
     }
     cb_buf_printf(out, "%s%s.", cause != NULL ? "; last time, " : "", cause != NULL ? cause : "");
+}
+
+/* More workers would not help such a tube. */
+static bool is_behind_by_failures(const struct wire_tube_row *t, const struct diagnosis *d)
+{
+    return d->state == TUBE_BEHIND && t->flow.failures > 0 && diagnosis_finished(t) == 0;
 }
 
 static void describe_failed(struct cb_buf *out, const struct wire_tube_row *t)
@@ -182,9 +188,6 @@ static const char *stall_cause(const struct wire_tube_row *t)
     if (t->progress.is_worker_elsewhere) {
         return " Its worker serves another tube.";
     }
-    if (t->reserved > 0) {
-        return " Its workers are busy.";
-    }
     return ctl_tube_is_unwatched(t) ? " No worker watches the tube."
                                     : " Workers are connected, but take no job.";
 }
@@ -194,7 +197,7 @@ static void describe_held(struct cb_buf *out, const struct wire_tube_row *t, boo
     const struct wire_tube_suspect *s = &t->flow.suspect;
     cb_buf_printf(out, " Workers hold %" PRIu64 " job%s", t->reserved,
                   ctl_text_plural(t->reserved));
-    if (!has_told_stall && !diagnosis_has_overdue_run(t)) {
+    if (!has_told_stall && t->flow.quiet_ms != 0 && !diagnosis_has_overdue_run(t)) {
         cb_buf_printf(out, ", and no run has ended for %s", ctl_text_time(t->flow.quiet_ms).text);
     }
     cb_buf_append_str(out, t->throttle == CB_THROTTLE_CONCURRENCY ? "; concurrency allows no more."
@@ -294,7 +297,7 @@ void ctl_diagnosis_facts(struct cb_buf *out, const struct wire_tube_row *t)
     } else if (diagnosis_has(&d, SYMPTOM_STALLED) && d.wait != TUBE_NO_WORKERS) {
         describe_stall(&text, t);
     }
-    if (diagnosis_has(&d, SYMPTOM_FAILING)) {
+    if (diagnosis_has(&d, SYMPTOM_FAILING) || is_behind_by_failures(t, &d)) {
         describe_failing(&text, t);
     }
     if (diagnosis_has(&d, SYMPTOM_FAILED)) {
@@ -407,15 +410,16 @@ static const struct wording *wording_of(const struct wire_tube_row *t)
         return &wordings[TUBE_FAILED];
     }
     if (symptom == SYMPTOM_STALLED && d.state == TUBE_BEHIND) {
-        if (t->reserved > 0 || t->progress.is_worker_elsewhere) {
+        if (t->progress.is_worker_elsewhere) {
             return &wordings[TUBE_BEHIND];
         }
         return ctl_tube_is_unwatched(t) ? &wordings[TUBE_NO_WORKERS] : &restart_watchers;
     }
-    if (symptom == SYMPTOM_FAILING && t->progress.last_cause == CB_FAILURE_TTR) {
+    bool is_failing = symptom == SYMPTOM_FAILING || is_behind_by_failures(t, &d);
+    if (is_failing && t->progress.last_cause == CB_FAILURE_TTR) {
         return &raise_ttr;
     }
-    if (symptom == SYMPTOM_FAILING && d.state != TUBE_RETRYING && d.state != TUBE_FAILED) {
+    if (is_failing && d.state != TUBE_RETRYING && d.state != TUBE_FAILED) {
         return &find_failures;
     }
     if (d.state == TUBE_RETRYING && t->progress.endless_job != 0) {
@@ -443,13 +447,20 @@ append_command(struct cb_buf *out, const struct wire_tube_row *t, const struct w
     cb_buf_append_str(out, ctl_text_target_flags());
 }
 
-static bool is_guessed_wait(const struct wire_tube_row *t)
+/* Without the key, a wait is either judged by a guess or excused for ever. */
+static const char *max_wait_hint(const struct wire_tube_row *t)
 {
     const struct diagnosis d = diagnose(t);
+    if (t->max_wait_ms != 0) {
+        return "";
+    }
+    if (d.state == TUBE_PAUSED || d.state == TUBE_LIMITED) {
+        return ". To be warned of long waits, set max-wait";
+    }
     bool is_notice =
         d.symptom == SYMPTOM_NONE && (d.state == TUBE_NO_WORKERS || d.state == TUBE_BEHIND);
-    return t->max_wait_ms == 0 &&
-           (d.symptom == SYMPTOM_STALLED || d.symptom == SYMPTOM_BEHIND || is_notice);
+    bool is_guessed = d.symptom == SYMPTOM_STALLED || d.symptom == SYMPTOM_BEHIND || is_notice;
+    return is_guessed && !is_behind_by_failures(t, &d) ? ". If that is normal, set max-wait" : "";
 }
 
 static void
@@ -459,12 +470,13 @@ append_advice(struct cb_buf *out, const struct wire_tube_row *t, const char *cur
     if (t->flow.is_full && w != &wordings[TUBE_OK]) {
         cb_buf_printf(out, "%s. ", wordings[TUBE_OK].advice);
     }
-    const char *hint = is_guessed_wait(t) ? ". If that is normal, set max-wait" : "";
+    const char *hint = max_wait_hint(t);
     if (w != NULL && strcmp(w->command, current_command) == 0 &&
         !(w->names_job && t->flow.suspect.id != 0)) {
         cb_buf_printf(out, "%s%s.", w->advice, hint);
     } else if (w != NULL) {
-        cb_buf_printf(out, w == &wordings[TUBE_PAUSED] ? "%s%s: " : "%s%s. See: ", w->advice, hint);
+        cb_buf_printf(out, "%s%s. %s: ", w->advice, hint,
+                      w == &wordings[TUBE_PAUSED] ? "To resume it" : "See");
         append_command(out, t, w);
     }
 }

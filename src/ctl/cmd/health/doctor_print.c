@@ -98,8 +98,8 @@ void doctor_print_text(const struct doctor_facts *f, const struct doctor_report 
         const struct doctor_finding *x = &r->findings[i];
         struct cb_buf fix = CB_BUF_NULL;
         /* Only a tube's advice is sure to end with its command. */
-        cli_wrap(&fix, "  fix: ", cb_buf_span(&x->fix),
-                 x->check->fix == NULL ? cli_table_terminal_width(out) : 0);
+        cli_wrap_advice(&fix, "  fix: ", cb_buf_span(&x->fix),
+                        x->check->fix == NULL ? cli_table_terminal_width(out) : 0);
         fprintf(out, "\n%s: %s: %s\n  why: %s\n%.*s", severities[x->severity], x->subject, x->seen,
                 x->check->why, CTL_TEXT(cb_buf_span(&fix)));
         cb_buf_fini(&fix);

@@ -38,7 +38,7 @@ static void explain_tube(struct cb_buf *out, const struct wire_tube_row *t, size
     cli_wrap(out, "  ", cb_buf_span(&text), width);
     cb_buf_clear(&text);
     ctl_diagnosis_advice(&text, t);
-    cli_wrap(out, "  ", cb_buf_span(&text), width);
+    cli_wrap_advice(out, "  ", cb_buf_span(&text), width);
     cb_buf_fini(&text);
 }
 

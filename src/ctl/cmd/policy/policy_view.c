@@ -134,12 +134,13 @@ const struct cli_command cmd_policy_export = {
 static void print_line(struct cb_buf *out,
                        const char *title,
                        void (*describe)(struct cb_buf *out, const struct wire_tube_row *t),
+                       void (*wrap)(struct cb_buf *, const char *, struct cb_span, size_t),
                        const struct wire_tube_row *t)
 {
     struct cb_buf text = CB_BUF_NULL;
     describe(&text, t);
     if (cb_buf_len(&text) > 0) {
-        cli_wrap(out, title, cb_buf_span(&text), cli_table_terminal_width(stdout));
+        wrap(out, title, cb_buf_span(&text), cli_table_terminal_width(stdout));
     }
     cb_buf_fini(&text);
 }
@@ -150,9 +151,9 @@ static void print_state(struct cb_buf *out, const struct wire_tube_row *t)
                   "\nJobs: %" PRIu64 " ready, %" PRIu64 " reserved, %" PRIu64 " delayed, %" PRIu64
                   " buried.\n",
                   t->ready, t->reserved, t->delayed, t->buried);
-    print_line(out, "State: ", ctl_diagnosis_label, t);
-    print_line(out, "Why: ", ctl_diagnosis_facts, t);
-    print_line(out, "Next: ", ctl_diagnosis_advice_in_policy, t);
+    print_line(out, "State: ", ctl_diagnosis_label, cli_wrap, t);
+    print_line(out, "Why: ", ctl_diagnosis_facts, cli_wrap, t);
+    print_line(out, "Next: ", ctl_diagnosis_advice_in_policy, cli_wrap_advice, t);
 }
 
 static void print_keys(struct cb_buf *out, const struct ctl_policies *all, struct cb_span tube)

@@ -9,11 +9,15 @@
 #define WINDOW_OUTCOMES 20
 /* Fewer earlier jobs do not show what is usual. */
 #define KNOWN_JOBS 100
+/* A tube begins as if one of so many jobs had failed, which its own jobs soon outweigh. */
+#define ASSUMED_JOBS 10
 /* A count is unusual from this many times the usual one, plus this many. */
 #define UNUSUAL_TIMES 3
 #define UNUSUAL_PLUS 5
 /* Unusual failures stay current for this long, so that a check under cron sees them. */
 #define UNUSUAL_S 900
+/* Unusual windows join the earlier ones only after this time. */
+#define HELD_S (4 * 3600)
 /* First runs no longer count as failing once no run has failed for this long. */
 #define FAILING_S 300
 
@@ -49,11 +53,11 @@ static void forget_some(struct jsm_outcomes *o, uint32_t now_s)
     }
 }
 
-/* The windows of an incident are held back for a day, or it would soon be the tube's normal. */
+/* The windows of an incident are held back, or it would soon be the tube's normal. */
 static void close_window(struct jsm_outcomes *o, uint32_t now_s)
 {
     forget_some(o, now_s);
-    if (o->held.since_s != 0 && now_s - o->held.since_s >= DAY_S) {
+    if (o->held.since_s != 0 && now_s - o->held.since_s >= HELD_S) {
         add_counts(&o->earlier, &o->held.counts);
         o->held = (struct jsm_outcome_window){0};
     }
@@ -93,16 +97,13 @@ static bool first_runs_fail(const struct jsm_outcomes *o)
 /* `n` of `latest` jobs have failed for good. */
 static bool is_unusual(const struct jsm_outcomes *o, uint64_t n, uint64_t latest)
 {
-    uint64_t known = ended_jobs(&o->earlier);
+    uint64_t known = ended_jobs(&o->earlier) + ASSUMED_JOBS;
+    uint64_t failed = o->earlier.of[JSM_FAILED] + 1;
     if (n < UNUSUAL_PLUS) {
         return false;
     }
-    if (known < KNOWN_JOBS) {
-        return 2 * n > latest;
-    }
     bool is_nearly_all = 10 * n > 9 * latest; /* that must never become usual */
-    return is_nearly_all ||
-           (n - UNUSUAL_PLUS) * known >= UNUSUAL_TIMES * latest * o->earlier.of[JSM_FAILED];
+    return is_nearly_all || (n - UNUSUAL_PLUS) * known >= UNUSUAL_TIMES * latest * failed;
 }
 
 static bool is_current(const struct jsm_surge *s, uint32_t now_s)
@@ -115,17 +116,15 @@ static void judge_final_failure(struct jsm_outcomes *o, uint32_t now_s)
     const struct jsm_counts latest = latest_of(o);
     struct jsm_surge *s = &o->surge;
     uint64_t n = cb_excess(latest.of[JSM_FAILED], latest.of[JSM_HANDLED]);
-    s->later++;
+    bool goes_on = is_current(s, now_s);
+    s->kept += goes_on;
     if (!is_unusual(o, n, ended_jobs(&latest))) {
         return;
     }
-    if (is_current(s, now_s)) {
-        s->kept += s->later;
-    } else {
+    if (!goes_on) {
         s->kept = n;
         s->first_s = o->previous.since_s;
     }
-    s->later = 0;
     s->last_s = o->unusual_s = now_s;
 }
 
@@ -162,9 +161,7 @@ void jsm_outcomes_failure_is_handled(struct jsm_outcomes *o, uint32_t failed_s)
     if (failed_s >= o->previous.since_s) {
         (failed_s >= o->current.since_s ? &o->current : &o->previous)->counts.of[JSM_HANDLED]++;
     }
-    if (failed_s > s->last_s) {
-        s->later -= s->later > 0;
-    } else if (failed_s >= s->first_s) {
+    if (failed_s >= s->first_s) {
         s->kept -= s->kept > 0;
     }
 }

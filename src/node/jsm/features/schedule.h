@@ -12,6 +12,7 @@
 struct jsm_schedule_outcome {
     uint64_t failed_job; /* see jsm_schedule_failed_job */
     uint32_t refs;
+    bool buries_to_work; /* a worker has deleted a job that it had buried for its run */
 };
 
 struct jsm_schedule {
@@ -47,7 +48,8 @@ struct jsm_schedule_outcome *jsm_schedule_outcome_hold(struct jsm *m,
 void jsm_schedule_outcome_drop(struct jsm *m, struct jsm_schedule_outcome *o);
 /* Links the schedule's last job to it. `earlier_job` is the one before that, or 0. */
 void jsm_schedule_follow(struct jsm *m, struct jsm_schedule *s, uint64_t earlier_job);
-/* These four do nothing for a job of no schedule. */
+/* These five do nothing for a job of no schedule. */
+void jsm_schedule_buried_job_finishes(const struct jsm_job *j);
 void jsm_schedule_job_fails(const struct jsm_job *j);
 void jsm_schedule_failure_is_handled(const struct jsm_job *j);
 void jsm_schedule_job_is_deleted(const struct jsm_job *j);

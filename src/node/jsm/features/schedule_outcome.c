@@ -1,5 +1,6 @@
 /* Remembers whether the last job of each schedule that has ended has failed for good. Nothing is
  * stored, and no result depends on it. */
+#include "node/jsm/features/activity.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/schedule.h"
 
@@ -49,10 +50,20 @@ static struct jsm_schedule_outcome *outcome_of(const struct jsm_job *j)
     return jobs->len > 0 ? cb_map_get(jobs, j->id) : NULL;
 }
 
-void jsm_schedule_job_fails(const struct jsm_job *j)
+void jsm_schedule_buried_job_finishes(const struct jsm_job *j)
 {
     struct jsm_schedule_outcome *o = outcome_of(j);
     if (o != NULL) {
+        o->buries_to_work = true;
+    }
+}
+
+/* A poll of an empty tube makes no entry, so its worker may seem to move on only at the next run.
+ * A bury therefore counts at once, unless the workers are known to bury while they work. */
+void jsm_schedule_job_fails(const struct jsm_job *j)
+{
+    struct jsm_schedule_outcome *o = outcome_of(j);
+    if (o != NULL && !(o->buries_to_work && jsm_activity_is_set_aside(j))) {
         o->failed_job = j->id;
     }
 }

@@ -309,6 +309,7 @@ void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_
 {
     struct jsm *m = c->session->machine;
     CB_ASSERT(!c->wait.active);
+    jsm_on_conn_reserving(c);
     jsm_conn_set_worker(c);
     if (c->is_half_closed) {
         has_timeout = true;

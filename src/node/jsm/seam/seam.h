@@ -70,6 +70,8 @@ void jsm_on_conn_closing(struct jsm_conn *c, enum jsm_transition why, bool is_bu
 void jsm_on_session_ending_in_bulk(struct jsm_session *s);
 /* Returns true if a connection may delete this job, which another one holds. */
 bool jsm_ask_may_others_delete(const struct jsm_job *j);
+/* It asks for a job. */
+void jsm_on_conn_reserving(struct jsm_conn *c);
 /* It is about to delete a job. */
 void jsm_on_conn_deleting(struct jsm_conn *c, const struct jsm_job *j);
 

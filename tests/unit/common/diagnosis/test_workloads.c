@@ -25,7 +25,8 @@
 #define SOUND_LOOKS 400
 #define LOOK_MIN_S 3.0 /* the page's interval is similar */
 #define LOOKS_IN_ALLOWED_TIME 200
-#define SCORED_SEEDS 3000 /* from which the goals hold without a margin */
+#define STEADY_FAILURES 0.001 /* the least share of jobs that the generator makes always fail */
+#define SCORED_SEEDS 3000     /* from which the goals hold without a margin */
 
 static uint64_t first_seed = 1;
 static uint64_t n_seeds = 30;
@@ -38,7 +39,7 @@ struct score {
 static struct {
     uint64_t looks, new_troubles, new_troubles_of_older_nodes, unhidden, lost_troubles,
         new_warnings;
-    uint64_t with_tenant, hidden;
+    uint64_t steady_failures, with_tenant, hidden;
     struct score all, alone[INCIDENTS];
 } total;
 
@@ -57,11 +58,29 @@ static void print_look(double time, const struct wire_tube_row *t)
     }
 }
 
-/* Returns the symptoms that 0.7.0 did not take for trouble. */
-static unsigned judge_sound_look(struct wire_tube_row t)
+/* Returns the share of its jobs that the sound application itself lets fail for good. */
+static double final_failure_share(const struct workload *load)
 {
-    /* 0.7.0 has no such measure, and chance can exceed it. The second test limits how often. */
-    t.progress.unusual_failures = 0;
+    const struct cb_policy_value *attempts = &load->policy.values[CB_POLICY_MAX_ATTEMPTS];
+    return attempts->is_set ? load->poison_share + pow(load->failure_share, (double)attempts->n)
+                            : 0;
+}
+
+/* A steady share of final failures is new to a tube whose first jobs were still being retried, or
+ * had none by chance. 0.7.0 judges no such flow, so these looks have a count of their own. */
+static bool is_steady_failure(const struct workload *load, const struct wire_tube_row *t)
+{
+    return t->progress.unusual_failures > 0 && final_failure_share(load) >= STEADY_FAILURES &&
+           t->progress.unusual_failures <= t->buried + t->failed_elsewhere;
+}
+
+/* Returns the symptoms that 0.7.0 did not take for trouble. */
+static unsigned judge_sound_look(const struct workload *load, struct wire_tube_row t)
+{
+    if (is_steady_failure(load, &t)) {
+        total.steady_failures++;
+        t.progress.unusual_failures = 0;
+    }
     const struct diagnosis d = diagnose(&t);
     const struct released_verdict old = released_diagnose(&t);
     /* 0.7.0 takes a large batch for trouble, unless a group is closed. That must no longer
@@ -91,7 +110,7 @@ static void play_sound_part(struct world *w, const struct workload *load)
         for (enum tube tube = WORK; tube < DEAD && load->traffic[tube].rate > 0; tube++) {
             const struct wire_tube_row t = world_look(w, tube);
             print_look(i * interval, &t);
-            symptoms |= judge_sound_look(t);
+            symptoms |= judge_sound_look(load, t);
         }
         const struct wire_tube_row dead = world_look(w, DEAD);
         assert_int_equal(diagnose(&dead).symptoms, 0);
@@ -222,7 +241,9 @@ static void the_diagnosis_agrees_with_the_model(CB_UNUSED void **unused)
            " of %" PRIu64 " troubles\n",
            total.looks, total.new_troubles, total.new_troubles_of_older_nodes, total.unhidden,
            total.lost_troubles, total.new_warnings, total.hidden, total.with_tenant);
+    printf("%" PRIu64 " looks took steady failures for new ones\n", total.steady_failures);
     assert_int_equal(total.new_warnings, 0);
+    assert_true(100 * total.steady_failures < total.looks);
     assert_true(1000 * total.new_troubles < total.looks);
     assert_true(1000 * total.new_troubles_of_older_nodes < total.looks);
     assert_true(100 * total.unhidden < total.looks);

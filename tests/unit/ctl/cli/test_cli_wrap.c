@@ -11,7 +11,7 @@
 static void expect(const char *text, size_t width, const char *lines)
 {
     struct cb_buf out = CB_BUF_NULL;
-    cli_wrap(&out, "> ", cb_span_str(text), width);
+    cli_wrap_advice(&out, "> ", cb_span_str(text), width);
     cb_buf_append(&out, "", 1);
     assert_string_equal((const char *)out.base, lines);
     cb_buf_fini(&out);
@@ -27,6 +27,15 @@ static void lines_break_between_words(void **state)
     expect("See: coolbeans show 1", 80, "> See:\n    coolbeans show 1\n");
     expect("See: coolbeans show 1 --dir 'a b'\\''c d' x", 22,
            "> See:\n    coolbeans show 1 \\\n    --dir \\\n    'a b'\\''c d' x\n");
+}
+
+static void a_name_in_other_text_is_no_command(void **state)
+{
+    (void)state;
+    struct cb_buf out = CB_BUF_NULL;
+    cli_wrap(&out, "", cb_span_str("in \"a: coolbeans clear x\"."), 80);
+    assert_true(cb_span_eq(cb_buf_span(&out), cb_span_str("in \"a: coolbeans clear x\".\n")));
+    cb_buf_fini(&out);
 }
 
 static void a_command_repeats_the_cluster_and_the_namespace(void **state)
@@ -45,6 +54,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lines_break_between_words),
+        cmocka_unit_test(a_name_in_other_text_is_no_command),
         cmocka_unit_test(a_command_repeats_the_cluster_and_the_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -64,13 +64,14 @@ static void failures_are_compared_with_the_earlier_ones(CB_UNUSED void **unused)
         bool is_unusual;
     } cases[] = {
         {300, 0, 5, true}, {300, 5, 5, false}, {300, 20, 3, true}, {300, 0, 40, false},
-        {0, 0, 5, false},  {0, 0, 1, true},    {600, 2, 2, false}, {600, 2, 1, true},
+        {0, 0, 7, false},  {0, 0, 1, true},    {0, 0, 2, true},    {60, 0, 4, true},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct jsm_script *s = start(NULL, 0);
         run_jobs(s, cases[i].earlier_jobs, cases[i].earlier_nth, "bury", "0");
         EXPECT(s, 0, NONE, NONE);
         run_jobs(s, 120, cases[i].nth, "bury", "0");
+        jsm_script_run(s, "c2> close");
         assert_int_equal(diagnose(row_after(s, 899)).alarms >> ALARM_FAILED & 1,
                          cases[i].is_unusual);
         expect(i, row_after(s, 901), IS(FAILED, NOTICE));
@@ -78,11 +79,11 @@ static void failures_are_compared_with_the_earlier_ones(CB_UNUSED void **unused)
     }
 }
 
-static void a_lasting_incident_becomes_usual_only_after_a_day(CB_UNUSED void **unused)
+static void a_lasting_incident_becomes_usual_only_after_hours(CB_UNUSED void **unused)
 {
     struct jsm_script *s = start(NULL, 300);
     run_jobs(s, 60, 5, "bury", "0");
-    for (unsigned i = 0; i < 120; i++) {
+    for (unsigned i = 0; i < 20; i++) {
         EXPECT(s, 0, FAILED, FAILED);
         jsm_script_run(s, "+640");
         run_jobs(s, 60, 5, "bury", "0");
@@ -92,6 +93,30 @@ static void a_lasting_incident_becomes_usual_only_after_a_day(CB_UNUSED void **u
         run_jobs(s, 60, 5, "bury", "0");
     }
     EXPECT(s, 0, NONE, NONE);
+    jsm_script_destroy(s);
+}
+
+static void the_failure_of_nearly_all_jobs_is_never_usual(CB_UNUSED void **unused)
+{
+    for (unsigned nth = 1; nth <= 2; nth++) {
+        struct jsm_script *s = start(NULL, 0);
+        run_jobs(s, 600, nth, "bury", "0");
+        jsm_script_run(s, "+20000");
+        run_jobs(s, 1200, nth, "bury", "0");
+        assert_int_equal(diagnose(row_after(s, 0)).alarms >> ALARM_FAILED & 1, nth == 1);
+        jsm_script_destroy(s);
+    }
+}
+
+static void the_count_includes_each_failure_while_the_warning_lasts(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(POLICY(KEY(MAX_ATTEMPTS) = N(1)), 300);
+    run_jobs(s, 9, 1, "release", "0 0");
+    run_jobs(s, 200, 0, "", "");
+    for (unsigned n = 9; n < 12; n++) {
+        assert_int_equal(row_after(s, 0)->progress.unusual_failures, n);
+        run_jobs(s, 100, 100, "release", "0 0");
+    }
     jsm_script_destroy(s);
 }
 
@@ -133,6 +158,7 @@ static void failures_in_the_first_second_of_a_cluster_can_be_handled(CB_UNUSED v
     struct jsm_script *s = jsm_script_create(false);
     jsm_script_run(s, "level 8; " PUT "c2> reserve; +0.5; c2> bury 1 0");
     run_jobs(s, 4, 1, "bury", "0");
+    jsm_script_run(s, "c2> close");
     EXPECT(s, 0, FAILED, FAILED);
     handle(s, "delete", 1, 5);
     EXPECT(s, 0, NONE, NONE);
@@ -147,6 +173,49 @@ static void a_worker_that_buries_while_it_works_has_no_failures(CB_UNUSED void *
         EXPECT(s, 0, NONE, NONE);
         handle(s, "delete", id, id);
     }
+    jsm_script_destroy(s);
+}
+
+/* Eight workers each take a job and bury it. Then each of them sends `command`. */
+static void bury_at_once(struct jsm_script *s, const char *command)
+{
+    for (unsigned id = 1; id <= 8; id++) {
+        char line[200];
+        (void)snprintf(line, sizeof(line), "c1> put 0 0 9 x; c%u> reserve; c%u> bury %u 0", id + 1,
+                       id + 1, id);
+        jsm_script_run(s, line);
+    }
+    EXPECT(s, 600, NONE, NONE);
+    for (unsigned id = 1; id <= 8; id++) {
+        char line[200];
+        (void)snprintf(line, sizeof(line), "c%u> %s", id + 1, command);
+        jsm_script_run(s, line);
+    }
+}
+
+static void a_bury_without_an_error_fails_once_its_worker_moves_on(CB_UNUSED void **unused)
+{
+    static const char *const next_steps[] = {"reserve", "close"};
+    for (size_t i = 0; i < sizeof(next_steps) / sizeof(next_steps[0]); i++) {
+        struct jsm_script *s = start(NULL, 0);
+        bury_at_once(s, next_steps[i]);
+        EXPECT(s, 0, FAILED, FAILED);
+        assert_int_equal(page.tubes->progress.unusual_failures, 8);
+        jsm_script_destroy(s);
+    }
+}
+
+static void jobs_that_are_buried_for_their_run_hide_no_failures(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    for (unsigned id = 1; id <= 360; id++) {
+        char line[60];
+        (void)snprintf(line, sizeof(line), "c2> delete %u", id);
+        run_job(s, "bury", "0");
+        jsm_script_run(s, id > 300 && id % 5 == 0 ? "tick" : line);
+    }
+    EXPECT(s, 0, FAILED, FAILED);
+    assert_int_equal(page.tubes->progress.unusual_failures, 11);
     jsm_script_destroy(s);
 }
 
@@ -303,6 +372,46 @@ static void an_overdue_run_is_a_notice_beside_live_workers(CB_UNUSED void **unus
     jsm_script_destroy(s);
 }
 
+/* ---- advice ---- */
+
+static bool advises(const struct wire_tube_row *t, const char *subject)
+{
+    json_t *json = ctl_diagnosis_json(t);
+    bool has_it = strstr(json_string_value(json_object_get(json, "advice")), subject) != NULL;
+    json_decref(json);
+    return has_it;
+}
+
+static void a_wait_that_is_never_trouble_points_to_max_wait(CB_UNUSED void **unused)
+{
+    struct wire_tube_row rows[] = {
+        {.ready = 1, .pause_left_ms = 9000},
+        {.ready = 1, .oldest_ready_ms = 99000, .throttle = CB_THROTTLE_RATE},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        assert_true(advises(&rows[i], "max-wait"));
+        rows[i].max_wait_ms = 999000;
+        assert_false(advises(&rows[i], "max-wait"));
+    }
+}
+
+static void a_hung_worker_is_not_taken_for_too_few(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 30);
+    for (unsigned i = 0; i < 4; i++) { /* each run exceeds its TTR */
+        jsm_script_run(s, THRICE(THRICE("c1> put 0 0 30 x; ")) "c2> reserve; +31; tick");
+    }
+    EXPECT(s, 0, BEHIND, NONE);
+    assert_true(advises(page.tubes, "hang"));
+    jsm_script_destroy(s);
+
+    s = start_declared(POLICY(KEY(MAX_WAIT) = N(20)), false);
+    jsm_script_run(s, PUT PUT "c2> reserve");
+    EXPECT(s, 30, STALLED, LATE);
+    assert_true(advises(page.tubes, "hang"));
+    jsm_script_destroy(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -310,10 +419,14 @@ int main(void)
         cmocka_unit_test(retries_of_a_few_jobs_are_no_failing_tube),
         cmocka_unit_test(a_framework_that_puts_its_retries_can_be_failing),
         cmocka_unit_test(failures_are_compared_with_the_earlier_ones),
-        cmocka_unit_test(a_lasting_incident_becomes_usual_only_after_a_day),
+        cmocka_unit_test(a_lasting_incident_becomes_usual_only_after_hours),
         cmocka_unit_test(only_handling_the_new_failures_ends_the_warning_early),
         cmocka_unit_test(failures_in_the_first_second_of_a_cluster_can_be_handled),
         cmocka_unit_test(a_worker_that_buries_while_it_works_has_no_failures),
+        cmocka_unit_test(the_failure_of_nearly_all_jobs_is_never_usual),
+        cmocka_unit_test(the_count_includes_each_failure_while_the_warning_lasts),
+        cmocka_unit_test(a_bury_without_an_error_fails_once_its_worker_moves_on),
+        cmocka_unit_test(jobs_that_are_buried_for_their_run_hide_no_failures),
         cmocka_unit_test(releases_under_backoff_are_no_loop),
         cmocka_unit_test(max_wait_replaces_the_guesses),
         cmocka_unit_test(a_wait_counts_from_when_the_job_last_became_ready),
@@ -321,6 +434,8 @@ int main(void)
         cmocka_unit_test(an_ordered_job_does_not_excuse_the_waits_behind_it),
         cmocka_unit_test(expiry_does_not_hide_missing_workers_from_max_wait),
         cmocka_unit_test(an_overdue_run_is_a_notice_beside_live_workers),
+        cmocka_unit_test(a_wait_that_is_never_trouble_points_to_max_wait),
+        cmocka_unit_test(a_hung_worker_is_not_taken_for_too_few),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     wire_tube_page_fini(&page);

@@ -73,6 +73,11 @@ static void the_last_job_that_ended_decides(CB_UNUSED void **unused)
         {3, 3, BURY(3) "c1> kick 9; " BURY(3) "tick"},
         {0, 0, FAIL(3) FAIL(3) "c1> delete 3"},
         {3, 0, FAIL(3) FAIL(3) FINISH(3) "tick"}, /* by a worker of the dead-letter tube */
+        /* Its worker buries each job while it works on it. */
+        {0, 0, BURY(1) "c1> delete 1; " BURY(2) "tick"},
+        {2, 0, BURY(1) "c1> delete 1; " BURY(2) "c1> close"},
+        {2, 0, BURY(1) "c1> delete 1; c1> reserve; c1> error 2 x; c1> bury 2 0"},
+        {2, 0, BURY(1) "c2> delete 1; " BURY(2) "tick"},
     };
     for (size_t i = 0; i < 2 * sizeof(cases) / sizeof(cases[0]); i++) {
         struct jsm_script *s = start(i % 2);
