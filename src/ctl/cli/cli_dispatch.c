@@ -32,45 +32,59 @@ static int match(const char *name, char **words)
     return strcmp(name, words[0]) == 0;
 }
 
-static bool is_own_option(const struct cli_command *c, const char *word)
+/* Returns the first option that the word spells or abbreviates, or NULL. */
+static const struct cb_option *find_option(const struct cli_spec *spec, const char *word)
 {
-    size_t n = strncmp(word, "--", 2) == 0 ? strcspn(word + 2, "=") : 0;
-    for (size_t i = 0; n > 0 && i < c->n_options; i++) {
-        const char *name = c->options[i].long_name;
-        if (name != NULL && strncmp(name, word + 2, n) == 0) {
-            return true;
+    for (const struct cb_option *o = spec->rows; o < spec->rows + spec->options.count; o++) {
+        if (word[1] == '-' ? strncmp(o->long_name, word + 2, strcspn(word + 2, "=")) == 0
+                           : word[1] == o->short_name) {
+            return o;
         }
     }
-    return false;
+    return NULL;
 }
 
 /* `move` is a command, and also the older name of `member move`. It keeps that meaning unless an
- * option of its own, a job's id or a bare request for help rules it out. */
-static bool yields_to_alias(const struct cli_command *c, char **words)
+ * option that `older` lacks, a job's id or a bare request for help rules it out. Each move of jobs
+ * needs such an option. */
+static bool suits_alias(const struct cli_command *older, char **words)
 {
-    bool has_address = false;
-    bool has_id = false;
-    bool is_bare = true;
-    for (size_t i = 1; words[i] != NULL; i++) {
-        if (is_own_option(c, words[i])) {
+    struct cli_spec spec;
+    cli_spec_init(&spec, NULL, older);
+    bool has_address = false, has_id = false, is_bare = true, takes_options = true;
+    for (const char *word; (word = *++words) != NULL;) {
+        const struct cb_option *o = NULL;
+        if (!takes_options || word[0] != '-' || word[1] == '\0') {
+            has_address |= strchr(word, '=') != NULL;
+            has_id |= word[strspn(word, "0123456789")] == '\0';
+        } else if (strcmp(word, "--") == 0) {
+            takes_options = false;
+        } else if ((o = find_option(&spec, word)) == NULL) {
             return false;
+        } else if (o->arg != NULL && word[word[1] == '-' ? strcspn(word, "=") : 2] == '\0') {
+            words += words[1] != NULL; /* its argument */
         }
-        has_address |= words[i][0] != '-' && strchr(words[i], '=') != NULL;
-        has_id |= words[i][strspn(words[i], "0123456789")] == '\0';
-        is_bare &= strcmp(words[i], "-h") == 0 || strcmp(words[i], "--help") == 0;
+        is_bare &= o != NULL && o->kind == CB_OPTION_HELP;
     }
-    return strcmp(c->name, "move") == 0 && (has_address || !(has_id || is_bare));
+    return has_address || !(has_id || is_bare);
 }
 
 static const struct cli_command *find(const struct cli_entry *table, char **words, int *n_words)
 {
+    const struct cli_command *named = NULL, *aliased = NULL;
     for (; table->command != NULL; table++) {
-        *n_words = MAX(match(table->command->name, words), match(table->command->alias, words));
-        if (*n_words > 0 && !yields_to_alias(table->command, words)) {
-            break;
+        if (match(table->command->name, words) > 0) {
+            named = table->command;
+        } else if (match(table->command->alias, words) > 0) {
+            aliased = table->command;
         }
     }
-    return table->command;
+    if (aliased != NULL && (named == NULL || suits_alias(aliased, words))) {
+        *n_words = match(aliased->alias, words);
+        return aliased;
+    }
+    *n_words = named != NULL ? match(named->name, words) : 0;
+    return named;
 }
 
 static void print_row(const struct cli_command *c, FILE *out)

@@ -182,6 +182,7 @@ enum cli_exit ctl_operate_move(const struct ctl_targets *t,
     size_t n = 0;
     for (; words[n] != NULL; n++) {
         if (!split(words[n], &q[n], error)) {
+            cb_buf_append_str(error, "; to move jobs, see 'coolbeans help move'");
             return CLI_FAILED;
         }
         q[n].op = WIRE_CHANGE_MOVE;
