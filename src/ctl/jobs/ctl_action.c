@@ -54,8 +54,8 @@ add(struct ctl_action *a, const struct wire_job_row *job, const char *tube, bool
 struct listing {
     struct ctl_action *action;
     const struct ctl_selection *selection;
-    const struct ctl_queue *queue;
-    bool is_in_namespace;
+    struct ctl_queue *queue;
+    bool is_in_namespace, has_failed;
     struct ctl_policies policies; /* only for a selection by time */
 };
 
@@ -80,7 +80,7 @@ static bool spares_newer_puts(const struct ctl_action *a, const struct ctl_filte
 
 static void choose(void *data, const struct wire_job_row *job)
 {
-    const struct listing *l = data;
+    struct listing *l = data;
     const struct ctl_selection *s = l->selection;
     struct ctl_action *a = l->action;
     const struct jobs_action *action = jobs_action_of(a->op);
@@ -101,6 +101,10 @@ static void choose(void *data, const struct wire_job_row *job)
         a->recent += ctl_filter_is_recent(&s->filter, job, l->queue->page_ms);
         a->earlier += a->batch.move != NULL && job->state == CB_STATE_DELAYED &&
                       l->queue->page_ms + job->left_ms > a->batch.move->due_ms;
+        if (a->batch.to != NULL && !l->has_failed) {
+            l->has_failed = !pause_escape_add(&a->escape, l->queue, ctl_failure_owner(job, s->tube),
+                                              job->group, a->batch.to);
+        }
     } else if (action->takes == JOBS_ONLY_WAITING) {
         a->not_waiting++;
     } else if (action->takes == JOBS_ONLY_FAILED && job->condition == CB_CONDITION_FAILED &&
@@ -168,7 +172,7 @@ bool ctl_action_list(struct ctl_action *a,
     struct listing l = {
         .action = a, .selection = &s, .queue = q, .is_in_namespace = q->targets->ns != NULL};
     ok = ok && (!s.filter.has_time || ctl_policies_read(q->leader, &l.policies)) &&
-         ctl_queue_grep(q, &query, &s.filter, UINT64_MAX, choose, &l);
+         ctl_queue_grep(q, &query, &s.filter, UINT64_MAX, choose, &l) && !l.has_failed;
     ctl_policies_fini(&l.policies);
     a->from = query.from;
     if (a->from == 0 && a->limit != 0 && a->count > a->limit) {
@@ -194,6 +198,7 @@ void ctl_action_fini(struct ctl_action *a)
 {
     cb_buf_fini(&a->jobs);
     cb_buf_fini(&a->tubes);
+    pause_escape_fini(&a->escape);
     json_decref(a->offsets);
     json_decref(a->owners);
     a->offsets = a->owners = NULL;
@@ -207,6 +212,7 @@ bool ctl_action_apply(struct ctl_action *a, struct ctl_queue *q, uint64_t most)
         a->done += a->batch.jobs[i].result == JOBS_DONE;
         a->ordered += a->batch.jobs[i].result == JOBS_ORDERED;
         a->key_waits += a->batch.jobs[i].result == JOBS_KEY_WAITS;
+        a->unconfirmed += a->batch.jobs[i].result == JOBS_UNCONFIRMED;
         a->batch.jobs[i].result = JOBS_UNKNOWN; /* the caller may repeat a failed batch */
     }
     a->tried += ok ? n : 0;

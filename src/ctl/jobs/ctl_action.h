@@ -9,6 +9,7 @@
 #define CB_CTL_JOBS_CTL_ACTION_H
 
 #include "ctl/jobs/jobs_change.h"
+#include "ctl/jobs/pause_escape.h"
 
 /* Set the first fields, and zero the rest. */
 struct ctl_action {
@@ -27,6 +28,8 @@ struct ctl_action {
     uint64_t earlier;            /* listed jobs that a move would make due earlier */
     uint64_t not_waiting;        /* left out of a move */
     uint64_t ordered, key_waits; /* sent, and refused as in enum jobs_result */
+    uint64_t unconfirmed;        /* sent, and perhaps changed; not part of `done` */
+    struct pause_escape escape;  /* of the listed jobs, if they go to `batch.to` */
     /* Failed jobs that cannot be redriven: only Symfony can, or a namespace hides their origin. */
     uint64_t of_symfony, from_outside;
     uint64_t from;     /* where an unfinished listing continues; otherwise 0 */

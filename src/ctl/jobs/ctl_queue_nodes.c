@@ -130,6 +130,10 @@ bool by_nodes_change(struct ctl_queue *q, const struct jobs_change *c)
         j->result = (uint8_t)result_of(c, &replies[i]);
         if (j->result == JOBS_CHANGED && looks_up) {
             j->result = (uint8_t)find_effect(q, c, j, is_resent);
+            /* Movers that share a tube would each count the job, and no job shows who moved it. */
+            if (j->result == JOBS_DONE && c->move != NULL && c->source == JOBS_LISTED) {
+                j->result = JOBS_UNCONFIRMED;
+            }
         }
         ok = j->result != JOBS_UNKNOWN;
         is_full |= replies[i].code == CB_REPLY_FULL;

@@ -21,6 +21,7 @@ enum jobs_result {
     JOBS_GONE,
     JOBS_ORDERED, /* these two as in enum cb_move_refusal */
     JOBS_KEY_WAITS,
+    JOBS_UNCONFIRMED, /* a listed job looks moved after a lost reply, perhaps by someone else */
 };
 
 struct seen_job {

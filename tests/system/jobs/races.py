@@ -284,6 +284,25 @@ def resend(options, command, key):
             equal(json.loads(kick.stdout.read()), {key: 5}, "its output")
 
 
+def two_movers_count_a_job_once(options):
+    """One has listed the jobs when the other moves them. Then it loses the reply that says so."""
+    with make_slowable(Cluster(options, "movers", start=False)) as c, c.start_all().client() as client:
+        until("feature level 10", 30, lambda: c.status(c.leader())["level"] >= 10)
+        fill(client, ["default"], 5, b"x")
+        client.pause_tube("default", 600)  # for a prompt
+        leader, words = c.leader(), ("move", "default", "--to=other", "--timeout=30s", c.via_nodes)
+        with c.tool.asking("5 jobs", *words, "--json") as (mover, agree):
+            equal(c.tool.json(*words, "--yes"), {"moved": 5}, "the result of the faster one")
+            for name in c.names:
+                slow(c, name, added_s=5)
+            agree()
+            until("the second request", 30, lambda: len(c.lines(leader, "action=move")) == 2)
+            c.kill(leader)
+            for name in c.names:
+                slow(c, name)
+            equal(json.loads(mover.stdout.read()), {"moved": 0, "unconfirmed": 5}, "the result of the other")
+
+
 def the_dashboard_counts_in_steps(options):
     def first_step(query):
         """A slow node makes the dashboard stop after the first page of jobs."""
@@ -373,5 +392,6 @@ if __name__ == "__main__":
                   an_older_leader_deletes_no_job_that_a_put_can_update,
                   the_dashboard_deletes_only_the_body_that_it_showed,
                   clears_of_keyed_jobs_run_together_and_stop_anywhere,
-                  a_resent_batch_is_counted, the_dashboard_counts_in_steps, a_slow_search_shows_progress,
-                  two_kicks_leave_delayed_jobs, bury_never_reserves, beanstalkd_has_no_conditional_commands])
+                  a_resent_batch_is_counted, two_movers_count_a_job_once, the_dashboard_counts_in_steps,
+                  a_slow_search_shows_progress, two_kicks_leave_delayed_jobs, bury_never_reserves,
+                  beanstalkd_has_no_conditional_commands])

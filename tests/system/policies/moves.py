@@ -5,11 +5,12 @@ log say, and what a failover, a backup and an older cluster make of them.
 --make writes the stored backup, with the programs in --bin.
 """
 
+import json
 import pathlib
 import time
 
 from cbtest import releases, testing
-from cbtest.cluster import PATIENCE_S, Cluster
+from cbtest.cluster import DIRECT, PATIENCE_S, Cluster
 from cbtest.testing import check, equal, until
 
 STORED = pathlib.Path(__file__).with_name("format-8.backup")
@@ -69,7 +70,9 @@ def a_selection_prompts_and_skips(options):
         check_due(client, jobs[5], 5 * HOUR)
         tool("move", "slow", "--delay=0", "--yes")
         equal(client.stats_tube("slow")["current-jobs-ready"], 3, "the ready jobs")
-        tool.refuses("redrive --to", "move", "default", "--failed", "--to=slow", code=2)
+        tool.refuses("redrive --to", "move", "default", "--state=buried", "--to=slow", code=2)
+        for words in ["--help"], ["default", "--to=slow", "--since=1h"], ["default", "--to=slow", "--older-than=1h"]:
+            check("--failed" not in tool("move", *words, code=(0, 2)).output, f"{words} offers --failed")
 
 
 def policies_limit_a_new_tube(options):
@@ -86,6 +89,50 @@ def policies_limit_a_new_tube(options):
         for what in "latest-a", jobs["latest-a"]:
             tool.refuses("other has unique=", "move", what, "--to=other", code=(1, 2))
         equal({tube: stats(client, job, "tube")[0] for tube, job in jobs.items()}, dict(zip(jobs, jobs)), "the tubes")
+
+
+def no_job_leaves_a_pause_unnoticed(options):
+    with Cluster(options, "move-pauses", nodes=1) as c, c.client() as client:
+        def put(tube, group):
+            client.use(tube)
+            return client.put(b'["%s"]' % group.encode())
+
+        def check_prompts(job, *selection):
+            tube = stats(client, job, "tube")
+            for words in [job], [*tube, *selection]:
+                tool.refuses("--yes", "move", *words, "--to=new", code=(1, 2))
+            equal(stats(client, job, "tube"), tube, "the tube after a refusal")
+            query = f"move-caveats?id={job}&tube={tube[0]}&to=new"
+            check(json.load(DIRECT.open(url + query, timeout=PATIENCE_S))["caveats"], "the dashboard does not ask")
+
+        tool = c.tool.using(c.via_nodes)
+        url = c.cleanup.enter_context(tool.dashboard())
+        tool("policy", "set", "*", "group=json:0")
+        tool("policy", "set", "old", "max-attempts=1", "dead-letter=dead")
+        buried, dead, unpaused = put("old", "a"), put("old", "a"), put("old", "b")
+        for job in buried, unpaused:
+            client.bury(client.reserve_job(job)[0])
+        client.release(client.reserve_job(dead)[0], pri=stats(client, dead, "pri")[0])
+        held, stopped = put("old", "a"), put("stopped", "b")
+        put("old", "b")
+        tool("pause", "old", "1h", "--group=a")
+        tool("pause", "stopped", "1h")
+        check_prompts(held)
+        check_prompts(stopped)
+        equal(tool.json("move", "old", "--group=b", "--to=new")["moved"], 1, "the moved jobs of another group")
+        for words, warns in (["--id", unpaused], False), (["--id", buried], True), (["dead"], True):
+            done = tool("redrive", *words, "--to=new", "--json")
+            equal([json.loads(done.stdout), "warning" in done.stderr], [{"redriven": 1}, warns], f"redrive {words}")
+        tool("pause", "new", "1h", "--group=a")
+        equal(tool.json("move", "old", "--to=new"), {"moved": 1}, "a move into the same pause")
+        equal(tool.json("move", stopped, "--to=new", "--yes"), {"moved": 1}, "a confirmed move")
+
+        crowd = [put("crowded", f"g{n}") for n in range(7 * 16)]  # more than the leader lists
+        for first in range(0, len(crowd), 16):
+            tool("pause", "crowded", "1h", *(f"--group=g{n}" for n in range(first, first + 16)))
+        listed = {group["name"] for group in tool.json("policy", "show", "crowded")["groups"]["closed"]}
+        hidden = next(n for n in range(len(crowd)) if f"g{n}" not in listed)
+        check_prompts(crowd[hidden], f"--group=g{hidden}")
 
 
 def check_restored(c):
@@ -132,7 +179,9 @@ def an_older_cluster_refuses(options):
             equal(stats(client, MOVED, "tube", "state", "pri"), ["slow", "ready", 3], "the restored job")
             job = client.put(b"x", delay=HOUR)
             client.ask(f"coolbeans-move {job} - 0", "INTERNAL_ERROR")
-            for words in (job, c.via_proxy), (job, c.via_nodes), ("default", "--yes", c.via_nodes):
+            client.pause_tube("default", HOUR)  # the error comes before any prompt
+            for words in ((job, c.via_proxy), (job, c.via_nodes), (job, "--to=other", c.via_nodes),
+                          ("default", c.via_nodes)):
                 c.tool.refuses("upgrade", "move", "--delay=0", *words)
             check_due(client, job, HOUR)
 
@@ -140,5 +189,6 @@ def an_older_cluster_refuses(options):
 if __name__ == "__main__":
     p = testing.parser(__doc__)
     p.add_argument("--make", action="store_true")
-    testing.main([by_id_on_both_routes, a_selection_prompts_and_skips, policies_limit_a_new_tube, a_backup_holds_them,
-                  the_stored_backup_restores, an_older_cluster_refuses], testing.parse(p))
+    testing.main([by_id_on_both_routes, a_selection_prompts_and_skips, policies_limit_a_new_tube,
+                  no_job_leaves_a_pause_unnoticed, a_backup_holds_them, the_stored_backup_restores,
+                  an_older_cluster_refuses], testing.parse(p))

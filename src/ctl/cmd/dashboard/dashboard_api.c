@@ -61,10 +61,18 @@ static json_t *get_move_caveats(struct ctl_queue *q, const struct dashboard_args
 {
     struct ctl_policies policies = {0};
     struct cb_buf text = CB_BUF_NULL;
+    struct pause_escape escape = {0};
+    struct ctl_job job = {0};
     bool ok = ctl_policies_read(q->leader, &policies);
     if (ok && a->to != NULL) {
+        ok = (a->id == 0 || (jobs_read(q, a->id, false, &job) && ctl_queue_holder(q, &job))) &&
+             pause_escape_add(&escape, q, cb_span_str(a->tube), job.row.group, a->to);
+    }
+    if (ok && a->to != NULL) {
+        pause_escape_print(&text, &escape, "", a->to);
         jobs_move_compare_tubes(&text, &policies, a->tube, a->to);
     }
+    pause_escape_fini(&escape);
     ctl_policies_fini(&policies);
     return ok ? json_pack("{s:o}", "caveats", ctl_json_take_text(&text)) : NULL;
 }

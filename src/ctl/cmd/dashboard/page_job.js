@@ -158,7 +158,7 @@ async function move(job, seen) {
     ...(to.value !== job.tube && { to: to.value }),
   };
   if (Object.keys(changes).length === 0) return `Job ${job.id} is unchanged.`;
-  const { caveats } = changes.to ? await api("GET", "move-caveats", { tube: job.tube, to: changes.to }) : {};
+  const { caveats } = changes.to ? await api("GET", "move-caveats", { id: job.id, tube: job.tube, to: changes.to }) : {};
   if (caveats && !(await agrees("Move", `job ${job.id} to ${changes.to}`, caveats))) return;
   await api("POST", "move", { ...seen, ...changes });
   return `Moved job ${job.id}.`;

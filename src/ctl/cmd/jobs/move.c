@@ -1,6 +1,5 @@
 /* The command move. */
 #include <limits.h>
-#include <stdlib.h>
 
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cli/ctl_time.h"
@@ -46,33 +45,6 @@ static bool read_values(const struct move_options *o, struct jobs_move *m, struc
            (o->to == NULL || ctl_text_check_tube(o->to, error));
 }
 
-/* A missing job is reported when its turn comes. */
-static bool approve_new_tube(struct cli *cli, struct ctl_queue *q, const struct selection_ids *ids)
-{
-    const struct move_options *o = cli->options;
-    struct run *r = cli_own(cli, sizeof(*r), run_fini);
-    json_t *compared = json_object();
-    bool ok = ctl_policies_read(q->leader, &r->policies);
-    for (size_t i = 0; ok && i < ids->n; i++) {
-        struct ctl_job job;
-        if (!jobs_read(q, strtoull(ids->words[i], NULL, 10), false, &job)) {
-            ok = q->is_missing;
-        } else if (json_object_get(compared, job.tube) == NULL) {
-            json_object_set_new(compared, job.tube, json_true());
-            jobs_move_compare_tubes(&r->caveats, &r->policies, job.tube, o->to);
-        }
-        if (ok) {
-            cb_buf_clear(q->error);
-        }
-    }
-    json_decref(compared);
-    if (!ok || cb_buf_len(&r->caveats) == 0) {
-        return ok;
-    }
-    fprintf(stderr, "%.*s", CTL_TEXT(cb_buf_span(&r->caveats)));
-    return cli_confirm(cli, CLI_ASK, "Continue?");
-}
-
 static enum cli_exit move_ids(struct cli *cli, struct run *r, uint32_t state)
 {
     const struct move_options *o = cli->options;
@@ -82,7 +54,6 @@ static enum cli_exit move_ids(struct cli *cli, struct run *r, uint32_t state)
     }
     if (o->to != NULL) {
         cli->needs = CLI_NODES;
-        ids.approve = approve_new_tube;
     }
     return selection_act_on_ids(cli, CB_OP_JOB_MOVE, ids,
                                 (struct jobs_change){.to = o->to, .move = &r->move});
@@ -129,7 +100,7 @@ static enum cli_exit run_move(struct cli *cli)
     if (!read_values(o, &r->move, &cli->error) || !selection_parse(cli, &o->selection, tube, &s)) {
         return CLI_USAGE;
     }
-    if (s.condition == CB_CONDITION_FAILED || s.state == CB_STATE_BURIED) {
+    if (s.state == CB_STATE_BURIED) {
         return cli_usage(cli, "failed jobs cannot be moved; 'coolbeans redrive --to' returns them "
                               "to work in another tube");
     }
@@ -149,7 +120,7 @@ static const struct cb_option move_flags[] = {
     {CLI_OPTION(move_options, to, "to", STRING, "TUBE"), .help = "move the jobs to this tube"},
     {CLI_OPTION(move_options, tube, "tube", STRING, "TUBE"),
      .help = "the tube that has the jobs, if its name looks like an id"},
-    SELECTION_ACTION_FLAGS(move_options, "only ready or delayed jobs"),
+    SELECTION_WAITING_FLAGS(move_options, "only ready or delayed jobs"),
 };
 
 const struct cli_command cmd_move = {
@@ -158,9 +129,10 @@ const struct cli_command cmd_move = {
     .most = INT_MAX,
     .summary = "give waiting jobs a new time, priority or tube",
     .description = "Gives ready and delayed jobs a new due time, priority or tube, and counts no "
-                   "attempt. Prompts before it changes the time of a TUBE's jobs, and if the new "
-                   "tube's policy has another unique or group. A TUBE and --to need access to the "
-                   "nodes.",
+                   "attempt. Prompts before it changes the time of a TUBE's jobs, if a job would "
+                   "leave a pause, and if the new tube's policy has another unique or group. A "
+                   "TUBE and --to need access to the nodes. For failed jobs, use 'coolbeans "
+                   "redrive --to'.",
     .examples = "coolbeans move 17 --delay 2h\n"
                 "coolbeans move 17 18 --priority 0\n"
                 "coolbeans move exports --where tenant=7 --to exports-slow",

@@ -9,8 +9,10 @@
 #include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cli/ctl_time.h"
+#include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
+#include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_record.h"
 
@@ -20,6 +22,16 @@
 static uint64_t ago_ms(struct ctl_age age, uint64_t now_ms)
 {
     return age.at_ms != 0 ? cb_excess(now_ms, age.at_ms) : age.duration_ms;
+}
+
+static bool takes_failed(const struct cli_command *c)
+{
+    for (size_t i = 0; i < c->n_options; i++) {
+        if (strcmp(c->options[i].long_name, "failed") == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool parse_age(struct cli *cli, const struct selection_options *o, struct ctl_selection *s)
@@ -42,7 +54,8 @@ static bool parse_age(struct cli *cli, const struct selection_options *o, struct
            s->condition != CB_CONDITION_NONE ||
            CB_FAIL(&cli->error,
                    "age counts from a job's first put, so an old job may not even be due; "
-                   "add --state, --failed or --retrying");
+                   "add --state%s or --retrying",
+                   takes_failed(cli->command) ? ", --failed" : "");
 }
 
 /* `jobs` checks the other options itself, since it also takes a period for finished jobs. */
@@ -60,8 +73,10 @@ parse_period(struct cli *cli, const struct selection_options *o, struct ctl_sele
     s->filter.has_time |= ctl_period_is_set(*p);
     return !ctl_period_is_set(*p) || cli->command->effect == CLI_READS ||
            s->condition != CB_CONDITION_NONE ||
-           CB_FAIL(&cli->error, "--since and --until select by the time of the last failure; "
-                                "add --failed or --retrying");
+           CB_FAIL(&cli->error,
+                   "--since and --until select by the time of the last failure; "
+                   "add %s--retrying",
+                   takes_failed(cli->command) ? "--failed or " : "");
 }
 
 /* A refusal would break a script that passes tomorrow as the end. */
@@ -211,10 +226,21 @@ confirm_delete(struct cli *cli, const struct ctl_selection *s, const struct ctl_
     return cli_confirm(cli, CLI_ASK, "Continue?");
 }
 
+/* Scripts rely on a redrive without a prompt, so it only warns. Returns true if it has printed. */
+static bool print_escape(enum cb_op op, const struct pause_escape *e, const char *to)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    pause_escape_print(&text, e, jobs_action_of(op)->effect == JOBS_MOVES ? "" : "warning: ", to);
+    bool has_text = cb_buf_len(&text) > 0;
+    fprintf(stderr, "%.*s", CTL_TEXT(cb_buf_span(&text)));
+    cb_buf_fini(&text);
+    return has_text;
+}
+
 static bool confirm_move(struct cli *cli, const struct ctl_selection *s, const struct ctl_action *a)
 {
     const struct jobs_move *m = a->batch.move;
-    if (!m->has_time && a->caveats.len == 0) {
+    if (!print_escape(a->op, &a->escape, a->batch.to) && !m->has_time && a->caveats.len == 0) {
         return true;
     }
     describe(s, a);
@@ -253,6 +279,7 @@ static bool is_confirmed(struct cli *cli, const struct ctl_selection *s, const s
         }
         return true;
     case JOBS_RETRIES:
+        (void)print_escape(a->op, &a->escape, a->batch.to);
         if (s->condition == CB_CONDITION_FAILED && (action->states & 1U << CB_STATE_READY) == 0) {
             fputs("Note: kick leaves ready dead letters; 'coolbeans redrive' returns them.\n",
                   stderr);
@@ -327,6 +354,7 @@ static void print_result(struct cli *cli, const struct ctl_action *a, uint64_t u
         set_unless_zero(result, "skipped_not_waiting", a->not_waiting);
         set_unless_zero(result, "skipped_ordered", a->ordered);
         set_unless_zero(result, "skipped_duplicate", a->key_waits);
+        set_unless_zero(result, "unconfirmed", a->unconfirmed);
         cli_print_json(cli, result);
     } else {
         selection_print_count(cli, a->op, a->done);
@@ -355,8 +383,14 @@ static void print_result(struct cli *cli, const struct ctl_action *a, uint64_t u
     note_skipped(a->not_waiting, "reserved, failed, or waiting for a lost worker");
     note_skipped(a->ordered, "no job of an ordered group can leave its tube");
     note_skipped(a->key_waits, "a job with the same unique key waits in the new tube");
-    note_skipped(a->count - a->done - a->ordered - a->key_waits,
+    note_skipped(a->count - a->done - a->ordered - a->key_waits - a->unconfirmed,
                  "reserved, deleted or changed meanwhile");
+    if (a->unconfirmed > 0) {
+        fprintf(stderr,
+                "Not counted: %" PRIu64 " job%s that had moved, run or gone when a request was "
+                "resent. The first request or someone else did that.\n",
+                a->unconfirmed, ctl_text_plural(a->unconfirmed));
+    }
 }
 
 enum cli_exit selection_act(struct cli *cli,
@@ -378,6 +412,46 @@ enum cli_exit selection_act(struct cli *cli,
     return ok && a.ordered == 0 ? CLI_DONE : CLI_FAILED;
 }
 
+/* A job that is missing or refuses is reported when its turn comes. */
+static bool confirm_new_tube(
+    struct cli *cli, struct ctl_queue *q, enum cb_op op, struct selection_ids ids, const char *to)
+{
+    bool is_move = jobs_action_of(op)->effect == JOBS_MOVES;
+    struct ctl_policies policies = {0};
+    struct pause_escape escape = {0};
+    struct cb_buf caveats = CB_BUF_NULL;
+    json_t *compared = json_object();
+    bool ok = !is_move ||
+              (ctl_policies_read(q->leader, &policies) &&
+               ctl_admin_check_release(q->leader, q->targets, op, jobs_action_of(op)->feature));
+    for (size_t i = 0; ok && i < ids.n; i++) {
+        struct ctl_job job;
+        if (!jobs_read(q, strtoull(ids.words[i], NULL, 10), false, &job)) {
+            ok = q->is_missing;
+        } else if (jobs_can_change(op, &job.row)) {
+            ok = ctl_queue_holder(q, &job) &&
+                 pause_escape_add(&escape, q, ctl_failure_owner(&job.row, job.tube), job.row.group,
+                                  to);
+            if (is_move && json_object_get(compared, job.tube) == NULL) {
+                json_object_set_new(compared, job.tube, json_true());
+                jobs_move_compare_tubes(&caveats, &policies, job.tube, to);
+            }
+        }
+        if (ok) {
+            cb_buf_clear(q->error);
+        }
+    }
+    if (ok && (print_escape(op, &escape, to) || cb_buf_len(&caveats) > 0) && is_move) {
+        fprintf(stderr, "%.*s", CTL_TEXT(cb_buf_span(&caveats)));
+        ok = cli_confirm(cli, CLI_ASK, "Continue?");
+    }
+    json_decref(compared);
+    cb_buf_fini(&caveats);
+    pause_escape_fini(&escape);
+    ctl_policies_fini(&policies);
+    return ok;
+}
+
 /* A mistyped id stops everything before it begins. A job that refuses does not stop the others. */
 enum cli_exit selection_act_on_ids(struct cli *cli,
                                    enum cb_op op,
@@ -391,7 +465,7 @@ enum cli_exit selection_act_on_ids(struct cli *cli,
         }
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL || (ids.approve != NULL && !ids.approve(cli, q, &ids))) {
+    if (q == NULL || (how.to != NULL && !confirm_new_tube(cli, q, op, ids, how.to))) {
         return CLI_FAILED;
     }
     for (; tried < ids.n && (ids.limit == 0 || done < ids.limit); tried++) {

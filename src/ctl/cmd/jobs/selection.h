@@ -20,6 +20,8 @@ struct selection_options {
     {CLI_OPTION(type, selection.state, "state", STRING, "STATE"), .help = state_help}, \
     {CLI_OPTION(type, selection.failed, "failed", FLAG, NULL), \
      .help = "only buried jobs and dead letters, also those that have left the tube"}, \
+    SELECTION_FILTER_FLAGS(type, "--failed or --retrying")
+#define SELECTION_FILTER_FLAGS(type, conditions) \
     {CLI_OPTION(type, selection.retrying, "retrying", FLAG, NULL), \
      .help = "only jobs that are delayed after a failed attempt"}, \
     {CLI_OPTION(type, selection.group, "group", STRING, "VALUE"), \
@@ -27,7 +29,7 @@ struct selection_options {
     {CLI_OPTION(type, selection.where, "where", LIST, "PATH=VALUE"), \
      .help = "only jobs whose JSON body has exactly this value; can be repeated"}, \
     {CLI_OPTION(type, selection.grep, "grep", LIST, "TEXT"), \
-     .help = "only jobs with TEXT in their body, or with --failed or --retrying in their " \
+     .help = "only jobs with TEXT in their body, or with " conditions " in their " \
              "error text; can be repeated"}, \
     {CLI_OPTION(type, selection.older_than, "older-than", STRING, "TIME"), \
      .help = "only jobs that were first put before TIME, such as 2h or '2026-03-01 14:30'"}, \
@@ -36,11 +38,18 @@ struct selection_options {
 /* The same for a command that changes jobs. `jobs` has its own help for --since and --until. */
 #define SELECTION_ACTION_FLAGS(type, state_help) \
     SELECTION_FLAGS(type, state_help), \
-    {CLI_OPTION(type, selection.since, "since", STRING, "TIME"), \
-     .help = "with --failed or --retrying, only jobs that last failed after TIME"}, \
-    {CLI_OPTION(type, selection.until, "until", STRING, "TIME"), \
-     .help = "with --failed or --retrying, only jobs that last failed before TIME"}, \
+    SELECTION_PERIOD_FLAGS(type, "--failed or --retrying"), \
     {CLI_OPTION(type, selection.state, "s", STRING, "STATE")} /* unambiguous up to 0.7.0 */
+/* The same for one that takes no failed jobs. */
+#define SELECTION_WAITING_FLAGS(type, state_help) \
+    {CLI_OPTION(type, selection.state, "state", STRING, "STATE"), .help = state_help}, \
+    SELECTION_FILTER_FLAGS(type, "--retrying"), \
+    SELECTION_PERIOD_FLAGS(type, "--retrying")
+#define SELECTION_PERIOD_FLAGS(type, conditions) \
+    {CLI_OPTION(type, selection.since, "since", STRING, "TIME"), \
+     .help = "with " conditions ", only jobs that last failed after TIME"}, \
+    {CLI_OPTION(type, selection.until, "until", STRING, "TIME"), \
+     .help = "with " conditions ", only jobs that last failed before TIME"}
 /* clang-format on */
 
 /* Returns true if an option other than --state is given. Only the nodes can evaluate those. */
@@ -77,11 +86,10 @@ struct selection_ids {
     size_t n;
     uint32_t state; /* 0: any */
     uint64_t limit; /* of changed jobs; 0: none */
-    /* NULL, or runs before any change. Returns false, after writing the error, to make none. */
-    bool (*approve)(struct cli *cli, struct ctl_queue *q, const struct selection_ids *ids);
 };
 
-/* Changes each job as it is now, and prints the result. */
+/* Prompts if a move to another tube needs that, changes each job as it is now, and prints the
+ * result. */
 enum cli_exit selection_act_on_ids(struct cli *cli,
                                    enum cb_op op,
                                    struct selection_ids ids,

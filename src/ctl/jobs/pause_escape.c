@@ -1,0 +1,111 @@
+#include "ctl/jobs/pause_escape.h"
+
+#include <inttypes.h>
+
+#include "ctl/cli/ctl_text.h"
+
+enum pause { PAUSE_NONE, PAUSE_OF_TUBE, PAUSE_OF_GROUP, PAUSE_UNKNOWN };
+
+/* Returns true for a paused tube. Otherwise returns a pair: an object whose keys are the paused
+ * groups, and whether there are more. */
+static json_t *pauses_json(const struct ctl_tubes *one)
+{
+    if (one->n > 0 && one->rows[0].pause_left_ms > 0) {
+        return json_true();
+    }
+    json_t *names = json_object();
+    for (uint32_t i = 0; i < one->pages[0].n_closed_groups; i++) {
+        const struct wire_group_row *g = &one->pages[0].closed_groups[i];
+        if (g->gate == CB_GATE_PAUSE) {
+            json_object_setn_new_nocheck(names, (const char *)g->name.ptr, g->name.len,
+                                         json_true());
+        }
+    }
+    bool has_more = one->n > 0 && one->rows[0].groups.paused > json_object_size(names);
+    return json_pack("[o,b]", names, has_more);
+}
+
+/* One request for each tube, because a selection can have a million groups. */
+static const json_t *read_pauses(struct pause_escape *e, struct ctl_queue *q, struct cb_span tube)
+{
+    json_t *pauses = json_object_getn(e->tubes, (const char *)tube.ptr, tube.len);
+    if (pauses != NULL) {
+        return pauses;
+    }
+    char name[CB_TUBE_NAME_MAX + 1];
+    struct ctl_tubes one = {0};
+    (void)snprintf(name, sizeof(name), "%.*s", CTL_TEXT(tube));
+    if (ctl_queue_tubes(q, name, &one)) {
+        pauses = pauses_json(&one);
+        json_object_set_new_nocheck(e->tubes, name, pauses);
+    }
+    ctl_tubes_fini(&one);
+    return pauses;
+}
+
+static enum pause pause_of(const json_t *pauses, struct cb_span group)
+{
+    if (json_is_true(pauses)) {
+        return PAUSE_OF_TUBE;
+    }
+    if (group.len == 0) {
+        return PAUSE_NONE;
+    }
+    if (json_object_getn(json_array_get(pauses, 0), (const char *)group.ptr, group.len) != NULL) {
+        return PAUSE_OF_GROUP;
+    }
+    return json_is_true(json_array_get(pauses, 1)) ? PAUSE_UNKNOWN : PAUSE_NONE;
+}
+
+bool pause_escape_add(struct pause_escape *e,
+                      struct ctl_queue *q,
+                      struct cb_span from,
+                      struct cb_span group,
+                      const char *to)
+{
+    if (cb_span_eq(from, cb_span_str(to))) {
+        return true;
+    }
+    if (e->tubes == NULL) {
+        e->tubes = json_object();
+    }
+    const json_t *here = read_pauses(e, q, from);
+    const json_t *there = here != NULL ? read_pauses(e, q, cb_span_str(to)) : NULL;
+    if (there == NULL) {
+        return false;
+    }
+    enum pause before = pause_of(here, group), after = pause_of(there, group);
+    if (after == PAUSE_NONE) {
+        e->of_tube += before == PAUSE_OF_TUBE;
+        e->of_group += before == PAUSE_OF_GROUP;
+        e->unsure += before == PAUSE_UNKNOWN;
+    } else if (after == PAUSE_UNKNOWN) {
+        e->unsure += before != PAUSE_NONE;
+    }
+    return true;
+}
+
+void pause_escape_print(struct cb_buf *out,
+                        const struct pause_escape *e,
+                        const char *prefix,
+                        const char *to)
+{
+    const struct {
+        uint64_t n;
+        const char *what;
+    } lines[] = {{e->of_tube, "will leave a paused tube"},
+                 {e->of_group, "will leave a paused group"},
+                 {e->unsure, "may leave a pause (too many groups are paused to tell)"}};
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+        if (lines[i].n > 0) {
+            cb_buf_printf(out, "%s%" PRIu64 " job%s %s, and can then run in %s.\n", prefix,
+                          lines[i].n, ctl_text_plural(lines[i].n), lines[i].what, to);
+        }
+    }
+}
+
+void pause_escape_fini(struct pause_escape *e)
+{
+    json_decref(e->tubes);
+    e->tubes = NULL;
+}
