@@ -199,6 +199,11 @@ static bool has_key(struct cb_span policies, enum cb_policy_key key)
     return has;
 }
 
+static bool has_debounce(const struct model *m)
+{
+    return cb_policy_get(cb_policies_match(&m->policies, tube_name(0)), CB_POLICY_DEBOUNCE) != NULL;
+}
+
 static struct cb_command make_policy_operation(struct cb_rng *rng,
                                                const struct lockstep_profile *p,
                                                const struct model *m,
@@ -219,10 +224,12 @@ static struct cb_command make_policy_operation(struct cb_rng *rng,
     bool wants_groups = p->has_groups && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 85);
     bool wants_resends =
         p->weights[CB_OP_PUT_TRACKED] > 0 && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 80);
+    bool wants_debounce = m->level >= JSM_LEVEL_MOVE && !wants_resends && percent(rng, 40);
     do {
         cb_buf_clear(&bytes);
         lockstep_policies(rng, tubes, 4, (uint32_t)m->level, &bytes);
     } while ((wants_resends && !has_key(cb_buf_span(&bytes), CB_POLICY_RESEND_WINDOW)) ||
+             (wants_debounce && !has_key(cb_buf_span(&bytes), CB_POLICY_DEBOUNCE)) ||
              (wants_groups && !has_key(cb_buf_span(&bytes), CB_POLICY_GROUP)));
     return (struct cb_command){.op = CB_OP_POLICIES_SET,
                                .position = m->policies_version + percent(rng, 5),
@@ -336,7 +343,7 @@ static struct cb_command add_fields(struct cb_rng *rng,
         q.body = make_body(rng, p, m);
         __attribute__((fallthrough));
     case CB_OP_RELEASE:
-        q.delay = percent(rng, 60) ? 0 : below(rng, p->delay_max + 1);
+        q.delay = percent(rng, has_debounce(m) ? 20 : 60) ? 0 : below(rng, p->delay_max + 1);
         __attribute__((fallthrough));
     case CB_OP_BURY:
         q.pri = pris[below(rng, 8)];
@@ -639,6 +646,9 @@ static uint32_t make_items(struct cb_rng *rng,
     }
     uint32_t n = 0;
     uint32_t wanted = percent(rng, 10) ? 0 : 1 + below(rng, p->items_max);
+    if (percent(rng, 15)) {
+        items[n++] = (struct jsm_item){.kind = JSM_ITEM_EXTEND_TTRS, .number = below(rng, 4000)};
+    }
     bool is_limited = m->limits.jobs != 0 || m->limits.bytes != 0;
     if (is_limited && percent(rng, 10)) {
         items[n++] = (struct jsm_item){.kind = JSM_ITEM_CAPACITY};

@@ -73,6 +73,10 @@ void lockstep_policies(struct cb_rng *rng,
             p.values[CB_POLICY_UNIQUE] =
                 (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("a.b")};
             p.values[CB_POLICY_ON_DUPLICATE] = (struct cb_policy_value){.is_set = true, .n = 1};
+            if (cb_rng_chance(rng, 1, 2)) { /* a put of another group replaces the job */
+                p.values[CB_POLICY_GROUP] =
+                    (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("c")};
+            }
         }
         bool is_new = true;
         for (uint32_t i = 0; i < n; i++) {

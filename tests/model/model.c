@@ -161,7 +161,7 @@ static void earlier(struct event *first, uint64_t at, enum event_kind kind, uint
     }
 }
 
-static struct event next_event(const struct model *m, uint32_t allowance)
+static struct event next_event(const struct model *m, uint32_t allowance, uint64_t extension_ns)
 {
     struct event e = {.at = JSM_NEVER};
     for (uint32_t i = 0; i < m->n_gates; i++) {
@@ -184,7 +184,8 @@ static struct event next_event(const struct model *m, uint32_t allowance)
             earlier(&e, j->deadline, DELAY_END, j->id, j);
         }
         if (j->state == CB_STATE_RESERVED && !j->holder->session->suspended &&
-            !model_is_released(j->holder)) {
+            !model_is_released(j->holder) &&
+            (extension_ns == 0 || j->deadline + extension_ns <= m->now)) {
             earlier(&e, j->deadline, TTR_END, j->id, j);
         }
         if (j->state == CB_STATE_RESERVED && j->holder->waiting && !j->holder->session->detached) {
@@ -259,7 +260,7 @@ uint64_t model_next_due_ns(const struct model *m)
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         more = more || m->tubes[i]->unmatched || m->tubes[i]->groups.pause_steps > 0;
     }
-    return more ? m->now : next_event(m, UINT32_MAX).at;
+    return more ? m->now : next_event(m, UINT32_MAX, 0).at;
 }
 
 static void run_due(struct model *m)
@@ -268,7 +269,7 @@ static void run_due(struct model *m)
         m->tubes[i]->ended_delays = 0;
     }
     while (m->steps > 0) {
-        struct event e = next_event(m, m->allowance);
+        struct event e = next_event(m, m->allowance, m->extension_ns);
         if (e.at > m->now ||
             ((e.kind == WAIT_END || e.kind == DEADLINE_NEAR) && model_must_queue(m, e.what))) {
             return;
@@ -358,6 +359,9 @@ void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry)
         suspend_all(m);
     }
     m->allowance = entry->allowance.is_set ? entry->allowance.steps : UINT32_MAX;
+    bool extends = m->level >= JSM_LEVEL_MOVE && entry->n_items > 0 &&
+                   entry->items[0].kind == JSM_ITEM_EXTEND_TTRS;
+    m->extension_ns = extends ? entry->items[0].number * CB_NS_PER_MS : 0;
     m->steps = m->steps_max - m->steps_max / 2;
     model_go_on(m);
     m->steps += m->steps_max / 2;

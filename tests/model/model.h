@@ -232,6 +232,7 @@ struct model {
     struct jsm_lowered_limits quotas;
     uint32_t steps;                  /* left of this entry's */
     uint32_t allowance;              /* of this entry: for each tube's delays, and for settling */
+    uint64_t extension_ns;           /* of TTRs, in this entry */
     struct model_release **releases; /* oldest first */
     struct model_settling *settling; /* oldest first */
     uint32_t n_releases, n_settling, n_unsettled;

@@ -173,6 +173,15 @@ static void set_speeds(const struct run *r, uint32_t n_followers)
     r->followers[0]->db_is_hung = grid_is(r->row, GRID_SPEEDS, "hung");
 }
 
+/* They begin before the delays do, so that some hold their jobs at that moment. */
+static void start_tight_workers(struct run *r)
+{
+    if (grid_has_load(r->row, "tight")) {
+        fill(&r->load, "tight", 1000, false, 3);
+        grid_start(&r->load, GRID_WORKER, "tight", 30, 2500, SECONDS(2));
+    }
+}
+
 /* Gives the first follower its backlog, if the row has one. */
 static void play_past(struct run *r)
 {
@@ -182,10 +191,7 @@ static void play_past(struct run *r)
         kill_member(slow);
         await_replies(s, kick(r, "missed"));
         run_for(s, SECONDS(4));
-        if (grid_has_load(r->row, "tight")) { /* the follower's state will lack their jobs */
-            fill(&r->load, "tight", 1000, false, 3);
-            grid_start(&r->load, GRID_WORKER, "tight", 30, 2500, SECONDS(2));
-        }
+        start_tight_workers(r);
         set_speeds(r, r->n_followers);
         slow->stays_down = false;
         sim_node_boot(slow);
@@ -203,6 +209,8 @@ static void play_past(struct run *r)
             run_for(s, TICK_NS);
         }
         r->load.deleted = 0;
+    } else {
+        start_tight_workers(r);
     }
     set_speeds(r, r->n_followers);
 }
@@ -298,78 +306,60 @@ static uint64_t produce(struct run *r)
     return r->load.produced * CB_NS_PER_S / (elapsed_ns(r) - from_ns);
 }
 
-static bool has_short_ttrs(const struct grid_row *row)
-{
-    return grid_has_load(row, "cyclers") || grid_has_load(row, "workers");
-}
-
-/* Returns true if the slowest follower paces the load from the start, or is never needed. A crowd
- * outruns the limit of a delay, and cycles are not delayed. */
-static bool is_paced_throughout(const struct grid_row *row)
-{
-    bool is_needed_late = grid_is(row, GRID_SPEEDS, "one|mix") && !grid_is(row, GRID_EVENT, "none");
-    return grid_is(row, GRID_PAST, "fresh") && !is_needed_late && !grid_has_load(row, "crowd") &&
-           !grid_has_load(row, "cycles");
-}
-
-/* Returns the longest wait that docs/reference/limits.md allows for the row, or UINT64_MAX. */
+/* Returns the bound for a lone put's wait, as in docs/reference/limits.md. */
 static uint64_t allowed_wait_ns(const struct run *r)
 {
     const struct grid_row *row = r->row;
-    if (grid_is(row, GRID_RELEASES, "old-followers")) {
-        return UINT64_MAX;
-    }
-    if (grid_is(row, GRID_LOAD, "crowd") && grid_is(row, GRID_EVENT, "stop")) {
-        return UINT64_MAX; /* it outruns the limit of a delay, so the successor has a backlog */
-    }
-    if (grid_is(row, GRID_LOAD, "crowd")) { /* the leader's wait, and a full pipeline's delays */
-        return MILLIS(CB_DISK_STALLED_MS + 2 * REPLICA_ACK_DELAY_MAX_MS);
-    }
     uint64_t commit_ns = r->commit_bytes * CB_NS_PER_S / r->followers[0]->db_bytes_per_s;
-    uint64_t bound_ns = cb_max(commit_ns, SIM_CALM_STALL_MAX_NS);
-    if (!grid_has_load(row, "puts")) { /* all of it fits into the backlog */
-        bool loses_leader = grid_is(row, GRID_EVENT, "kill|stop");
-        return loses_leader ? bound_ns : SIM_CALM_STALL_MAX_NS;
-    }
-    if (grid_is(row, GRID_SPEEDS, "hung") || has_short_ttrs(row)) {
-        return UINT64_MAX;
-    }
-    if (is_paced_throughout(row)) {
-        return bound_ns;
-    }
-    /* The overdraft covers a missed kick, which is seven commits. */
-    bool is_covered = grid_is(row, GRID_PRESENCE, "down") && grid_is(row, GRID_PAST, "missed") &&
-                      grid_is(row, GRID_LOAD, "puts");
-    return is_covered ? 2 * bound_ns : UINT64_MAX;
+    bool fits_backlog = !grid_has_load(row, "puts") && !grid_is(row, GRID_EVENT, "kill|stop");
+    return cb_max(fits_backlog ? 0 : commit_ns, SIM_CALM_STALL_MAX_NS);
 }
 
-/* A single stop finds nearly all workers at their deletes, which still succeed. A commit of the
- * leader's own database can use up the slack of a tight worker. */
-static uint64_t allowed_reruns(const struct grid_row *row)
+/* Returns the name of the cause for which the row may exceed that bound, or NULL. README.md
+ * explains each. */
+static const char *excuse_for_wait(const struct run *r)
 {
-    if (grid_has_load(row, "puts")) {
-        return 300;
+    const struct grid_row *row = r->row;
+    bool is_at_most_twice = r->load.longest_ns <= 2 * allowed_wait_ns(r);
+    bool has_puts = grid_has_load(row, "puts");
+    if (!grid_is(row, GRID_RELEASES, "new")) {
+        return "not_upgraded";
     }
-    return grid_has_load(row, "tight") ? 3 : 0;
+    if (grid_is(row, GRID_SPEEDS, "hung")) {
+        return has_puts ? "hung_database" : NULL;
+    }
+    bool is_needed_late = grid_is(row, GRID_SPEEDS, "one|mix") && !grid_is(row, GRID_EVENT, "none");
+    if (is_needed_late || !grid_is(row, GRID_PAST, "fresh")) {
+        /* The overdraft covers a missed kick alone, which is seven commits. */
+        bool is_covered = grid_is(row, GRID_PRESENCE, "down") &&
+                          grid_is(row, GRID_PAST, "missed") && grid_is(row, GRID_LOAD, "puts");
+        return has_puts && (is_at_most_twice || !is_covered) ? "earlier_backlog" : NULL;
+    }
+    bool is_crowded = grid_has_load(row, "crowd") || grid_has_load(row, "cycles") ||
+                      grid_has_load(row, "cyclers") || grid_has_load(row, "workers");
+    bool needs_backlog_stored = has_puts || grid_is(row, GRID_EVENT, "stop");
+    return is_crowded && needs_backlog_stored && is_at_most_twice ? "many_in_flight" : NULL;
 }
 
 static void check(const struct run *r, uint64_t elections, uint64_t deletes_per_s)
 {
     const struct grid_row *row = r->row;
     if (r->load.longest_ns > allowed_wait_ns(r)) {
-        sim_fail(r->sim, "grid", "%s: a lone put waits %" PRIu64 " ms", row->name,
-                 r->load.longest_ns / CB_NS_PER_MS);
+        if (excuse_for_wait(r) == NULL) {
+            sim_fail(r->sim, "grid", "%s: a lone put waits %" PRIu64 " ms", row->name,
+                     r->load.longest_ns / CB_NS_PER_MS);
+        }
+        printf("  excuse: %s\n", excuse_for_wait(r));
     }
     /* A successor with a backlog may hand over again. */
     if (grid_is(row, GRID_EVENT, "stop") ? !r->has_handed_over
                                          : elections > 0 && !grid_is(row, GRID_EVENT, "kill")) {
         sim_fail(r->sim, "grid", "%s: there is an election", row->name);
     }
-    /* If the follower has a backlog throughout, the leader never waits for it. */
-    bool is_behind = grid_is(row, GRID_PRESENCE, "down") && grid_is(row, GRID_PAST, "missed");
-    if (is_behind && r->load.ran_twice > allowed_reruns(row)) {
+    if (r->load.ran_twice > 0) {
         sim_fail(r->sim, "grid", "%s: %" PRIu64 " jobs run twice", row->name, r->load.ran_twice);
     }
+    bool is_behind = grid_is(row, GRID_PRESENCE, "down") && grid_is(row, GRID_PAST, "missed");
     if (is_behind && grid_is(row, GRID_LOAD, "cycles") && deletes_per_s < 2000) {
         sim_fail(r->sim, "grid", "%s: short-lived jobs are slowed", row->name);
     }
@@ -393,6 +383,10 @@ static void play(struct run *r)
     play_past(r);
     for (uint32_t i = 0; i < r->n_followers; i++) {
         r->followers[i]->is_old = grid_is(r->row, GRID_RELEASES, "old-followers");
+    }
+    for (uint32_t id = 1; id <= s->options.nodes && !grid_is(r->row, GRID_RELEASES, "new"); id++) {
+        /* An old member keeps the cluster below that rule's feature level. */
+        jsm_invert_rule(s->nodes[id].core->machine, JSM_RULE_EXTEND_TTRS);
     }
     if (grid_is(r->row, GRID_PRESENCE, "down")) {
         kill_minority(r);

@@ -63,6 +63,7 @@ static void check_pool(struct check *c, const struct cb_pool *p, uint64_t n_obje
 void check_timer(struct check *c, const struct jsm_timer *t)
 {
     const struct cb_heap *heap = t->kind == JSM_DUE_DELAY ? &c->m->delays : &c->m->due;
+    heap = t->kind == JSM_DUE_TTR ? &c->m->ttrs : heap;
     CHECK(c, (t->at_ns != JSM_NEVER) == check_heap_has(heap, &t->node));
     c->n_timers += t->at_ns != JSM_NEVER;
 }
@@ -378,8 +379,13 @@ static void check_totals(struct check *c, const struct totals *all)
 static void check_tables(struct check *c)
 {
     const struct jsm *m = c->m;
-    const struct cb_heap *heaps[] = {&m->due,        &m->delays,        &m->unmatched,
-                                     &m->bulk_kicks, &m->bulk_requeues, &m->finishing_requeues};
+    const struct cb_heap *heaps[] = {&m->due,
+                                     &m->ttrs,
+                                     &m->delays,
+                                     &m->unmatched,
+                                     &m->bulk_kicks,
+                                     &m->bulk_requeues,
+                                     &m->finishing_requeues};
     const struct cb_map *maps[] = {&m->jobs, &m->tubes_by_name, &m->tubes_by_id, &m->sessions_by_id,
                                    &m->loading_bodies};
     for (size_t i = 0; i < sizeof(heaps) / sizeof(heaps[0]); i++) {
@@ -414,7 +420,7 @@ const char *jsm_check(const struct jsm *m, enum jsm_check_scope scope)
     check_totals(&c, &all);
     check_tables(&c);
     check_features(&c);
-    CHECK(&c, c.n_timers == m->due.len + m->delays.len && c.n_dirty == m->n_dirty);
+    CHECK(&c, c.n_timers == m->due.len + m->ttrs.len + m->delays.len && c.n_dirty == m->n_dirty);
     CHECK(&c, c.memory.jobs.bytes == m->memory.jobs.bytes);
     CHECK(&c, c.memory.tubes.bytes == m->memory.tubes.bytes);
     CHECK(&c, c.memory.connections.bytes == m->memory.connections.bytes);

@@ -13,6 +13,7 @@
 #include "common/base/cb_math.h"
 #include "common/sys/cb_recovery.h"
 #include "node/core/core.h"
+#include "node/core/core_pace.h"
 #include "node/entry/entry_decoder.h"
 
 /* The longest sentence for the operator. */
@@ -40,8 +41,7 @@ struct core_pace {
     uint64_t acked_ns; /* as in pace_follower */
     uint64_t timer_ns; /* of CORE_TIMER_PACE */
     uint64_t busy_until_ns;
-    uint64_t short_ttrs_until_ns;
-    bool has_short_ttrs;                 /* when the last entry arrived, or later */
+    struct pace_extension extension;
     uint64_t slow_member, slow_until_ns; /* for core_slow_database */
 };
 
@@ -202,8 +202,8 @@ void core_flush_redate(struct core *c, const struct prop_clock_word *clock);
 
 /* ---- core_pace.c ---- */
 
-/* Notes that a job with this TTR is in use. */
-void core_pace_note_ttr(struct core *c, uint32_t ttr_s);
+/* Notes the entry's extension of TTRs. */
+void core_pace_applied(struct core *c, const struct jsm_entry *entry);
 /* Notes whose database slows the cluster. The health table must be current. */
 void core_pace_check(struct core *c);
 /* As in replica_events; `data` is the core. */
@@ -213,6 +213,7 @@ bool core_pace_may_ack(void *data, const struct replica_ack *ack);
 /* As in proposer_env. */
 bool core_pace_must_wait(void *data);
 uint64_t core_pace_background_capacity(void *data);
+uint32_t core_pace_ttr_extension_ms(void *data);
 
 /* ---- core_bodies.c ---- */
 

@@ -31,9 +31,7 @@ static void on_apply(void *data, const struct replica_entry *e)
     histogram_add(&c->apply_times, took_ns);
     cb_trace("apply", took_ns);
     core_flush_applied(c, e->index, e->term, e->live);
-    if (jsm_read_work(c->machine).ttr_min_s != 0) {
-        core_pace_note_ttr(c, jsm_read_work(c->machine).ttr_min_s);
-    }
+    core_pace_applied(c, &entry);
     core_digest_note(c);
     if (c->watch != NULL) {
         c->watch(c->watch_data, e, c->machine);
@@ -314,6 +312,7 @@ void core_log_env(struct core *c, struct proposer_env *out)
         .confirm = confirm,
         .must_wait = core_pace_must_wait,
         .background_capacity = core_pace_background_capacity,
+        .ttr_extension_ms = core_pace_ttr_extension_ms,
         .unstored = unstored,
         .send = c->env.stream_send,
         .can_send = c->env.stream_can_send,

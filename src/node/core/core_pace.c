@@ -9,11 +9,10 @@
 #define CHANGES_PER_JOB (2 * 4)
 /* The overdraft lasts for this many commits. */
 #define OVERDRAFT_COMMITS 7
-/* A job's reserve and its delete both wait, and its TTR runs meanwhile. Below this TTR, delays make
- * more jobs run twice than one long stop does. */
-#define TTR_MIN_S 30
-/* A short TTR counts for its own length, and at least for a few status exchanges. */
-#define TTR_COUNTS_MIN_S 3
+/* A job's reserve and its delete both wait, and its TTR runs meanwhile. */
+#define WAITS_PER_RUN 2
+/* An extension of TTRs lasts until the jobs that were reserved late have finished. */
+#define EXTENSION_NS (30 * CB_NS_PER_S)
 /* Shorter delays add up, because timers count in milliseconds. */
 #define TIMER_STEP_NS CB_NS_PER_MS
 /* After a long delay, a follower reports that it is busy for a while. That holds back background
@@ -35,11 +34,11 @@ static uint64_t share_ns(uint64_t ns, uint64_t part, uint64_t whole)
 
 uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ack, uint64_t now_ns)
 {
-    if (f->excess > (f->has_short_ttrs ? 0 : f->overdraft)) {
+    if (f->excess > (f->may_delay ? f->overdraft : 0)) {
         return PACE_NEVER;
     }
     uint64_t due_ns = 0;
-    if (ack->is_awaited && !f->has_short_ttrs) {
+    if (ack->is_awaited && f->may_delay) {
         uint64_t latest_ns =
             now_ns + cb_excess(REPLICA_ACK_DELAY_MAX_MS, ack->age_ms) * CB_NS_PER_MS;
         uint64_t delay_ns = share_ns(f->commit_ns, CHANGES_PER_JOB * ack->weight, f->changes_max);
@@ -52,15 +51,6 @@ uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ac
     return due_ns;
 }
 
-void core_pace_note_ttr(struct core *c, uint32_t ttr_s)
-{
-    if (ttr_s < TTR_MIN_S) {
-        uint64_t until_ns = core_now(c) + cb_max(ttr_s, TTR_COUNTS_MIN_S) * CB_NS_PER_S;
-        c->pace.short_ttrs_until_ns = cb_max(c->pace.short_ttrs_until_ns, until_ns);
-        c->pace.has_short_ttrs = true;
-    }
-}
-
 static bool is_falling_behind(const struct core *c)
 {
     const struct core_flushes *s = &c->flushes;
@@ -70,18 +60,11 @@ static bool is_falling_behind(const struct core *c)
 
 /* Returns true if the command changes a job that the database has. That dirties a page, however few
  * bytes the command has. A job that is put and deleted between two commits costs nothing. */
-static bool weigh_command(struct core *c, const struct cb_command *command)
+static bool changes_stored_job(const struct core *c, const struct cb_command *command)
 {
     struct jsm_job_view job;
-    if (cb_op_is_put(command->op)) {
-        core_pace_note_ttr(c, command->ttr);
-        return false;
-    }
-    if (command->id == 0 || !jsm_read_job(c->machine, command->id, &job)) {
-        return false;
-    }
-    core_pace_note_ttr(c, job.ttr);
-    return job.id < c->flushes.stored_below;
+    return !cb_op_is_put(command->op) && command->id != 0 &&
+           command->id < c->flushes.stored_below && jsm_read_job(c->machine, command->id, &job);
 }
 
 uint64_t core_pace_weigh(void *data, struct cb_span bytes)
@@ -92,11 +75,9 @@ uint64_t core_pace_weigh(void *data, struct cb_span bytes)
     if (!is_falling_behind(c) || entry_decode(&c->decoder, bytes, &header, &entry) != ENTRY_OK) {
         return 0;
     }
-    /* Only an entry ends that state: during a stop no job is used, but the same workers wait. */
-    c->pace.has_short_ttrs = core_now(c) < c->pace.short_ttrs_until_ns;
     uint64_t jobs = 0;
     for (const struct jsm_item *item = entry.items; item < entry.items + entry.n_items; item++) {
-        jobs += item->kind == JSM_ITEM_REQUEST && weigh_command(c, &item->command);
+        jobs += item->kind == JSM_ITEM_REQUEST && changes_stored_job(c, &item->command);
     }
     return jobs;
 }
@@ -113,7 +94,7 @@ bool core_pace_may_ack(void *data, const struct replica_ack *ack)
         .excess = cb_max(cb_excess(replica_deferred_bytes(c->replica), limit), ack->log_excess),
         .overdraft = c->config.deferred_max != 0 ? limit : c->memory.overdraft,
         .acked_ns = c->pace.acked_ns,
-        .has_short_ttrs = c->pace.has_short_ttrs,
+        .may_delay = jsm_read_rule(c->machine, JSM_RULE_EXTEND_TTRS),
     };
     uint64_t due_ns = pace_ack_ns(&follower, ack, now_ns);
     if (due_ns < now_ns + TIMER_STEP_NS) {
@@ -202,10 +183,41 @@ void core_pace_check(struct core *c)
         return;
     }
     c->pace.slow_until_ns = core_now(c) + REPORTED_NS;
+    pace_extend(&c->pace.extension, WAITS_PER_RUN * proposer_delay_ns(c->proposer) / CB_NS_PER_MS,
+                core_now(c));
 }
 
 uint64_t core_slow_database(const struct core *c)
 {
     bool is_recent = c->view.role == REPLICA_LEADER && core_now(c) < c->pace.slow_until_ns;
     return is_recent ? c->pace.slow_member : 0;
+}
+
+/* ---- TTRs ---- */
+
+uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t now_ns)
+{
+    return now_ns < e->until_ns ? e->ms : 0;
+}
+
+void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t now_ns)
+{
+    if (ms > 0 && ms >= pace_extension_ms(e, now_ns)) {
+        *e = (struct pace_extension){(uint32_t)cb_min(ms, UINT32_MAX), now_ns + EXTENSION_NS};
+    }
+}
+
+/* A successor continues the extension, because the late reservations outlast the leader. */
+void core_pace_applied(struct core *c, const struct jsm_entry *entry)
+{
+    if (!proposer_is_serving(c->proposer)) {
+        pace_extend(&c->pace.extension, jsm_ttr_extension_ms(entry), core_now(c));
+    }
+}
+
+uint32_t core_pace_ttr_extension_ms(void *data)
+{
+    struct core *c = data;
+    core_pace_check(c);
+    return pace_extension_ms(&c->pace.extension, core_now(c));
 }

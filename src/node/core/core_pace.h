@@ -1,5 +1,6 @@
 /* The pure rules by which a follower delays its acknowledgements, so that the cluster runs at the
- * pace of its database (ADR 40). core_pace.c also has the rest of the core's pacing.
+ * pace of its database, and by which the leader extends TTRs meanwhile (ADR 40). core_pace.c also
+ * has the rest of the core's pacing.
  *
  * Owns:     nothing.
  * Threads:  any.
@@ -17,11 +18,21 @@ struct pace_follower {
     uint64_t excess;      /* bytes by which the backlog or the log exceeds its limit */
     uint64_t overdraft;   /* the highest excess */
     uint64_t acked_ns;    /* when the previous acknowledgement was due */
-    bool has_short_ttrs;  /* such jobs were lately put, reserved or finished */
+    bool may_delay;       /* leaders extend TTRs; otherwise a delay would make jobs run twice */
 };
 
 /* Returns when the follower may send the acknowledgement, or PACE_NEVER. Its weight is the number
  * of stored jobs that it changes. */
 uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ack, uint64_t now_ns);
+
+/* The largest extension of TTRs that was needed lately. */
+struct pace_extension {
+    uint32_t ms;
+    uint64_t until_ns;
+};
+
+/* Records that TTRs must end at least this much later. */
+void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t now_ns);
+uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t now_ns);
 
 #endif

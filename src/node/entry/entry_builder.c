@@ -82,6 +82,7 @@ void entry_item_encode(struct cb_buf *out, const struct jsm_item *item)
         break;
     case JSM_ITEM_SPACE:
     case JSM_ITEM_EXPIRE_JOB:
+    case JSM_ITEM_EXTEND_TTRS:
         cb_put_varint(out, item->number);
         break;
     case JSM_ITEM_LEVEL:

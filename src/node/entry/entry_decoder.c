@@ -127,6 +127,9 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
     case JSM_ITEM_EXPIRE_JOB:
         item->number = get_id(r);
         break;
+    case JSM_ITEM_EXTEND_TTRS:
+        item->number = cb_get_varint_max(r, UINT32_MAX);
+        break;
     case JSM_ITEM_KIND_END:
     default:
         r->failed = true;

@@ -105,6 +105,7 @@ enum jsm_item_kind {
     JSM_ITEM_EXPIRE_JOB,   /* number: this job expires, if its tube's policy says so */
     JSM_ITEM_LOWER_LIMITS, /* lowered: from here on (JSM_RULE_LOWERED_LIMITS) */
     JSM_ITEM_TAG,          /* session, number: see jsm_session_tag (JSM_RULE_SESSION_TAG) */
+    JSM_ITEM_EXTEND_TTRS,  /* number: as first item, in this entry TTRs end that many ms later */
     JSM_ITEM_KIND_END
 };
 
@@ -150,6 +151,9 @@ struct jsm_entry {
     struct jsm_allowance allowance;
 };
 
+/* Returns the number of the entry's JSM_ITEM_EXTEND_TTRS, or 0. */
+uint32_t jsm_ttr_extension_ms(const struct jsm_entry *entry);
+
 /* ------------------------------------------------------------------------------------------------
  * Life
  * ---------------------------------------------------------------------------------------------- */
@@ -175,8 +179,10 @@ uint32_t jsm_entry_checksum(const struct jsm *m);
 /* The stamp at which something becomes due; JSM_NEVER when nothing will. At or below jsm_stamp_ns
  * when an entry left work over (CB_DUE_PER_ENTRY_MAX): an empty entry goes on with it. */
 uint64_t jsm_next_due_ns(const struct jsm *m);
+/* Returns the same for an entry that extends TTRs. */
+uint64_t jsm_next_extended_ns(const struct jsm *m, uint32_t extension_ms);
 /* Returns the same for the work that needs no allowance. */
-uint64_t jsm_next_foreground_ns(const struct jsm *m);
+uint64_t jsm_next_foreground_ns(const struct jsm *m, uint32_t extension_ms);
 /* Records are still to be written of what happened earlier; no read or result can tell. */
 bool jsm_is_settling(const struct jsm *m);
 

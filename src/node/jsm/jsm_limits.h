@@ -88,7 +88,6 @@ struct jsm_work {
     uint64_t watches;    /* that left a line of waiters, or were removed */
     uint32_t background; /* steps of the allowance, and the changes by expiry and operators */
     uint32_t sources;    /* that took such steps */
-    uint32_t ttr_min_s;  /* of the jobs that were reserved; 0: none */
 };
 
 struct jsm_work jsm_read_work(const struct jsm *m);

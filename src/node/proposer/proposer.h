@@ -92,6 +92,8 @@ struct proposer_env {
     /* Returns the steps of background work that the members can store for the next entry. A turn
      * follows when that is no longer 0. */
     uint64_t (*background_capacity)(void *data);
+    /* Returns how much later TTRs must end, because a slow database has delayed commands. */
+    uint32_t (*ttr_extension_ms)(void *data);
     /* Returns the number of entries that wait for this node's disk. A turn follows each write. */
     uint64_t (*unstored)(void *data);
     /* Only when can_send said so; the message is borrowed for the call. */

@@ -94,7 +94,7 @@ struct replica_entry {
 };
 
 /* Limits how long a busy follower delays an acknowledgement, unless its memory is nearly full. */
-#define REPLICA_ACK_DELAY_MAX_MS 2000
+#define REPLICA_ACK_DELAY_MAX_MS 1400
 
 /* A follower's acknowledgement of entries that are on its disk. */
 struct replica_ack {

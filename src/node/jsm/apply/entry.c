@@ -143,6 +143,8 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
             jsm_lower_limits(m, item->lowered);
         }
         return;
+    case JSM_ITEM_EXTEND_TTRS: /* begin_entry has read it, because timers run first */
+        return;
     case JSM_ITEM_KIND_END:
         break;
     }
@@ -158,6 +160,12 @@ static void run_due_work(struct jsm *m)
     m->steps += half;
     jsm_run_due(m);
     jsm_bulk_continue(m);
+}
+
+uint32_t jsm_ttr_extension_ms(const struct jsm_entry *entry)
+{
+    bool extends = entry->n_items > 0 && entry->items[0].kind == JSM_ITEM_EXTEND_TTRS;
+    return extends ? (uint32_t)entry->items[0].number : 0;
 }
 
 static void begin_entry(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
@@ -178,6 +186,7 @@ static void begin_entry(struct jsm *m, uint64_t index, const struct jsm_entry *e
     }
     jsm_mark(m, &m->stored);
     m->allowance = entry->allowance.is_set ? entry->allowance.steps : UINT32_MAX;
+    m->ttr_extension_ms = jsm_has(m, JSM_RULE_EXTEND_TTRS) ? jsm_ttr_extension_ms(entry) : 0;
     const uint64_t words[] = {index, entry->stamp_ns, entry->n_items, m->allowance};
     jsm_digest_fold(m, words, entry->allowance.is_set ? 4 : 3);
 }

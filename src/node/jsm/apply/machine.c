@@ -19,6 +19,7 @@ struct jsm *jsm_create(void)
     cb_list_init(&m->sessions);
     cb_list_init(&m->ended);
     cb_heap_init(&m->due, jsm_timer_less, memory);
+    cb_heap_init(&m->ttrs, jsm_timer_less, memory);
     cb_heap_init(&m->delays, jsm_timer_less, memory);
     jsm_bodies_init(m);
     jsm_tubes_init(m);
@@ -103,6 +104,7 @@ void jsm_destroy(struct jsm *m)
     cb_map_fini(&m->loading_bodies);
     cb_buf_fini(&m->loading_rows);
     cb_heap_fini(&m->due);
+    cb_heap_fini(&m->ttrs);
     cb_heap_fini(&m->delays);
     cb_buf_fini(&m->gone);
     jsm_replies_clear(m);

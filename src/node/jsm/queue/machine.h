@@ -87,6 +87,8 @@ struct jsm {
     uint32_t steps_max;                /* for each entry */
     uint32_t steps;                    /* that this entry has left */
     uint32_t allowance;                /* this entry's; UINT32_MAX if it has no limit */
+    uint32_t ttr_extension_ms;         /* this entry's */
+    struct cb_heap ttrs;               /* the timers of JSM_DUE_TTR */
     struct cb_heap delays;             /* the timers of JSM_DUE_DELAY */
     struct cb_heap due;                /* all other timers */
     struct cb_heap unmatched;          /* tubes that have ready jobs and waiters, by id */

@@ -153,10 +153,6 @@ void jsm_waiters_unpark(struct jsm_session *s)
 /* The count is 1 if a reserve in this tube can wait for the worker's own jobs. */
 static void reply_reserved(const struct jsm_job *j, uint64_t request)
 {
-    struct jsm_work *work = &j->tube->machine->work;
-    if (work->ttr_min_s == 0 || j->ttr < work->ttr_min_s) {
-        work->ttr_min_s = j->ttr;
-    }
     jsm_result(j->holder, request, JSM_RESERVED, j->id, jsm_ask_limits_workers(j->tube), j);
 }
 

@@ -20,13 +20,21 @@ void jsm_timer_init(struct jsm_timer *t)
     cb_heap_node_init(&t->node);
 }
 
+static struct cb_heap *heap_of(struct jsm *m, enum jsm_due_kind kind)
+{
+    if (kind == JSM_DUE_TTR) {
+        return &m->ttrs;
+    }
+    return kind == JSM_DUE_DELAY ? &m->delays : &m->due;
+}
+
 void jsm_timer_set(
     struct jsm *m, struct jsm_timer *t, uint64_t at_ns, enum jsm_due_kind kind, uint64_t id)
 {
-    struct cb_heap *heap = kind == JSM_DUE_DELAY ? &m->delays : &m->due;
-    bool was_in = cb_heap_node_is_in(&t->node);
-    if (was_in && at_ns == JSM_NEVER) {
-        cb_heap_remove(heap, &t->node);
+    struct cb_heap *heap = heap_of(m, kind);
+    struct cb_heap *old_heap = heap_of(m, (enum jsm_due_kind)t->kind);
+    if (cb_heap_node_is_in(&t->node) && (at_ns == JSM_NEVER || heap != old_heap)) {
+        cb_heap_remove(old_heap, &t->node);
     }
     t->at_ns = at_ns;
     t->kind = (uint8_t)kind;
@@ -34,7 +42,7 @@ void jsm_timer_set(
     if (at_ns == JSM_NEVER) {
         return;
     }
-    if (was_in) {
+    if (cb_heap_node_is_in(&t->node)) {
         cb_heap_update(heap, &t->node);
     } else {
         cb_heap_insert(heap, &t->node);
@@ -109,23 +117,41 @@ static bool must_wait(const struct jsm_timer *t)
     return (t->kind == JSM_DUE_WAIT || t->kind == JSM_DUE_MARGIN) && jsm_must_queue(conn_of(t));
 }
 
-/* Returns NULL if there is none. */
-static struct jsm_timer *first_timer(const struct jsm *m, bool with_delays)
+static struct jsm_timer *top_of(const struct cb_heap *heap)
 {
-    struct cb_heap_node *first = cb_heap_top(&m->due);
-    struct cb_heap_node *delay = with_delays ? cb_heap_top(&m->delays) : NULL;
-    if (delay != NULL && (first == NULL || jsm_timer_less(delay, first))) {
-        first = delay;
+    struct cb_heap_node *top = cb_heap_top(heap);
+    return top != NULL ? CB_CONTAINER(top, struct jsm_timer, node) : NULL;
+}
+
+/* Returns JSM_NEVER for NULL. */
+static uint64_t time_of(const struct jsm_timer *t, uint32_t extension_ms)
+{
+    if (t == NULL) {
+        return JSM_NEVER;
     }
-    return first != NULL ? CB_CONTAINER(first, struct jsm_timer, node) : NULL;
+    return jsm_time_add(t->at_ns, t->kind == JSM_DUE_TTR ? extension_ms * CB_NS_PER_MS : 0);
+}
+
+/* Returns the first timer that is due in this entry, or NULL. */
+static struct jsm_timer *first_due(const struct jsm *m)
+{
+    struct jsm_timer *tops[] = {top_of(&m->due), top_of(&m->ttrs),
+                                m->allowance > 0 ? top_of(&m->delays) : NULL};
+    struct jsm_timer *first = NULL;
+    for (size_t i = 0; i < sizeof tops / sizeof tops[0]; i++) {
+        if (tops[i] != NULL && time_of(tops[i], m->ttr_extension_ms) <= m->now_ns &&
+            (first == NULL || jsm_timer_less(&tops[i]->node, &first->node))) {
+            first = tops[i];
+        }
+    }
+    return first;
 }
 
 void jsm_run_due(struct jsm *m)
 {
     struct cb_buf passed = CB_BUF_NULL; /* ids, because a later timer can end a tube */
     struct jsm_timer *t;
-    while (m->steps > 0 && (t = first_timer(m, m->allowance > 0)) != NULL &&
-           t->at_ns <= m->now_ns && !must_wait(t)) {
+    while (m->steps > 0 && (t = first_due(m)) != NULL && !must_wait(t)) {
         if (t->kind == JSM_DUE_DELAY && ended_delays(tube_of(t)) >= m->allowance) {
             cb_put_u64(&passed, tube_of(t)->id);
             jsm_timer_cancel(m, t);
@@ -145,21 +171,27 @@ void jsm_run_due(struct jsm *m)
     cb_buf_fini(&passed);
 }
 
-static uint64_t next_ns(const struct jsm *m, bool with_delays)
+static uint64_t next_ns(const struct jsm *m, uint32_t extension_ms, uint64_t delay_ns)
 {
     if (m->unmatched.len > 0 || m->bulk_requeues.len > 0 || jsm_ask_has_work(m)) {
         return m->now_ns;
     }
-    const struct jsm_timer *t = first_timer(m, with_delays);
-    return t != NULL ? t->at_ns : JSM_NEVER;
+    uint64_t ttr_ns = time_of(top_of(&m->ttrs), extension_ms);
+    return cb_min(cb_min(time_of(top_of(&m->due), 0), ttr_ns), delay_ns);
 }
 
-uint64_t jsm_next_foreground_ns(const struct jsm *m)
+uint64_t jsm_next_foreground_ns(const struct jsm *m, uint32_t extension_ms)
 {
-    return next_ns(m, false);
+    return next_ns(m, extension_ms, JSM_NEVER);
+}
+
+uint64_t jsm_next_extended_ns(const struct jsm *m, uint32_t extension_ms)
+{
+    uint64_t delay_ns = time_of(top_of(&m->delays), 0);
+    return jsm_is_settling(m) ? m->now_ns : next_ns(m, extension_ms, delay_ns);
 }
 
 uint64_t jsm_next_due_ns(const struct jsm *m)
 {
-    return jsm_is_settling(m) ? m->now_ns : next_ns(m, true);
+    return jsm_next_extended_ns(m, 0);
 }

@@ -1,5 +1,6 @@
 /* Everything that happens by time alone, in one total order: time, kind and id (design D2).
- * Other timers pass the delays of a tube that has used up the entry's allowance.
+ * Other timers pass the delays of a tube that has used up the entry's allowance, and TTRs that
+ * the entry extends.
  *
  * Owns:     the heaps of timers; each timer belongs to the object that contains it.
  * Threads:  one. */
@@ -30,7 +31,7 @@ struct jsm_timer {
 };
 
 void jsm_timer_init(struct jsm_timer *t);
-/* JSM_NEVER cancels the timer. A timer of JSM_DUE_DELAY never gets another kind. */
+/* JSM_NEVER cancels the timer. */
 void jsm_timer_set(
     struct jsm *m, struct jsm_timer *t, uint64_t at_ns, enum jsm_due_kind kind, uint64_t id);
 void jsm_timer_cancel(struct jsm *m, struct jsm_timer *t);

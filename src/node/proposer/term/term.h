@@ -27,6 +27,7 @@ struct term {
     uint64_t deadline_ns; /* of the wait for the clock or the proxies */
     bool restarts_clock;  /* the next entry has a JSM_ITEM_CLOCK */
     uint64_t chore_batch; /* the last entry that expired jobs or did other chores of policies */
+    uint32_t ttr_extension_ms; /* as in proposer_env, in this turn */
     struct {
         uint64_t capacity; /* as proposer_env.background_capacity, in this turn */
         uint64_t batch;    /* the last entry that got that capacity */

@@ -16,7 +16,8 @@ static bool has_allowances(const struct term *t)
 
 static bool is_work_left(const struct term *t)
 {
-    return jsm_next_due_ns(t->ctx->machine) <= jsm_stamp_ns(t->ctx->machine);
+    const struct jsm *m = t->ctx->machine;
+    return jsm_next_extended_ns(m, t->ttr_extension_ms) <= jsm_stamp_ns(m);
 }
 
 void term_background_check(struct term *t, uint64_t now_ns)

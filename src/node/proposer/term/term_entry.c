@@ -29,14 +29,16 @@ static uint64_t timer_time_ns(const struct term *t, uint64_t due, uint64_t now_n
 }
 
 /* Returns when a timer or a chore needs an entry, or JSM_NEVER. While any work is due, a read needs
- * one too, with or without an allowance. */
+ * one too, even if the entry holds that work back. */
 static uint64_t timed_work_ns(const struct term *t, uint64_t now_ns)
 {
     const struct jsm *m = t->ctx->machine;
-    uint64_t at_ns = timer_time_ns(t, jsm_next_due_ns(m), now_ns);
-    if (at_ns < term_background_next_ns(t) && !reads_have_arrived(t->reads)) {
-        at_ns =
-            cb_min(term_background_next_ns(t), timer_time_ns(t, jsm_next_foreground_ns(m), now_ns));
+    bool has_reads = reads_have_arrived(t->reads);
+    uint32_t extension_ms = has_reads ? 0 : t->ttr_extension_ms;
+    uint64_t at_ns = timer_time_ns(t, jsm_next_extended_ns(m, extension_ms), now_ns);
+    if (at_ns < term_background_next_ns(t) && !has_reads) {
+        at_ns = cb_min(term_background_next_ns(t),
+                       timer_time_ns(t, jsm_next_foreground_ns(m, extension_ms), now_ns));
     }
     return cb_min(at_ns, entry_time_ns(t, chore_due_ns(t), now_ns));
 }
@@ -92,6 +94,10 @@ static bool fill_entry(struct term *t, struct draft *d, uint64_t stamp_ns)
         return true;
     }
     CB_ASSERT(term_is_serving(t));
+    if (t->ttr_extension_ms > 0) {
+        entry_builder_add(&d->builder, &(struct jsm_item){.kind = JSM_ITEM_EXTEND_TTRS,
+                                                          .number = t->ttr_extension_ms});
+    }
     if (t->restarts_clock) {
         entry_builder_add(&d->builder, &(struct jsm_item){.kind = JSM_ITEM_CLOCK});
         t->restarts_clock = false;
@@ -127,6 +133,8 @@ static uint64_t allowed_ns(const struct term *t, uint64_t now_ns)
 
 void term_propose(struct term *t, uint64_t now_ns)
 {
+    bool may_extend = jsm_read_rule(t->ctx->machine, JSM_RULE_EXTEND_TTRS);
+    t->ttr_extension_ms = may_extend ? t->ctx->env.ttr_extension_ms(t->ctx->env.data) : 0;
     if (pipeline_retry_ns(t->pipeline) > now_ns) {
         return;
     }

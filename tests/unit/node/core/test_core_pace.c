@@ -1,15 +1,18 @@
 /* Proves when a follower delays its acknowledgements, and that a leader names the member whose
  * database slows the cluster. The simulator's grid scores the effect on clients. */
 #include "common/base/cb_math.h"
-#include "node/core/core_pace.h"
+#include "node/core/core_internal.h"
 #include "unit/node/core/core_rig.h"
 
 #define MS CB_NS_PER_MS
 #define NOW (100 * CB_NS_PER_S)
 
 /* A commit of 8,000 changes takes 8 s, so a job is delayed by 8 ms. */
-static const struct pace_follower slow = {
-    .commit_ns = 8000 * MS, .changes_max = 8000, .overdraft = 7000, .acked_ns = NOW};
+static const struct pace_follower slow = {.commit_ns = 8000 * MS,
+                                          .changes_max = 8000,
+                                          .overdraft = 7000,
+                                          .acked_ns = NOW,
+                                          .may_delay = true};
 
 static uint64_t delay_ms(struct pace_follower f, struct replica_ack ack)
 {
@@ -45,12 +48,12 @@ static void the_overdraft_is_spread_over_several_commits(void **state)
     assert_int_equal(delay_ms(f, ack), PACE_NEVER);
 }
 
-static void short_ttrs_rule_out_delays(void **state)
+static void nothing_is_delayed_unless_leaders_extend_ttrs(void **state)
 {
     (void)state;
     struct pace_follower f = slow;
     const struct replica_ack ack = {.is_awaited = true, .weight = 100};
-    f.has_short_ttrs = true;
+    f.may_delay = false;
     assert_int_equal(delay_ms(f, ack), 0);
     f.excess = 1;
     assert_int_equal(delay_ms(f, ack), PACE_NEVER);
@@ -61,6 +64,7 @@ static int init(void **state)
     static struct core_rig r;
     core_rig_init_disk(&r);
     r.n_others = 2;
+    r.level_max = JSM_LEVEL_MAX;
     r.free_space = 1000 * CB_MIB;
     core_rig_boot(&r);
     core_rig_open_session(&r);
@@ -72,6 +76,12 @@ static int fini(void **state)
 {
     core_rig_fini(*state);
     return 0;
+}
+
+static void apply(struct core_rig *r, enum jsm_item_kind kind, uint64_t number)
+{
+    const struct jsm_item item = {.kind = kind, .number = number};
+    core_rig_apply(r, core_rig_entry(r, &item, 1), true);
 }
 
 static uint64_t weigh(struct core_rig *r, struct cb_command command)
@@ -110,13 +120,28 @@ static void only_stored_jobs_count_and_only_behind_a_commit(void **state)
     assert_int_equal(r->events.weigh(r->events.data, cb_span_str("no entry")), 0);
 }
 
+static void the_overdraft_has_a_limit(void **state)
+{
+    struct core_rig *r = *state;
+    const struct budget_memory *memory = core_memory_budget(r->core);
+    const struct replica_ack ack = {.is_awaited = true};
+    apply(r, JSM_ITEM_LEVEL, JSM_LEVEL_MOVE);
+    r->replica.deferred_bytes = memory->deferred + memory->overdraft;
+    assert_true(r->events.may_ack(r->events.data, &ack));
+    r->replica.deferred_bytes++;
+    assert_false(r->events.may_ack(r->events.data, &ack));
+}
+
 static void a_delay_sets_a_timer_and_is_reported_as_busy(void **state)
 {
     struct core_rig *r = *state;
     struct replica_ack ack = {.is_awaited = true, .weight = 1000000};
     begin_slow_commit(r);
     r->replica.deferred_bytes = 1;
-    assert_true(r->events.may_ack(r->events.data, &(struct replica_ack){0}));
+    assert_true(r->events.may_ack(r->events.data, &ack));
+    r->replica.deferred_bytes = 0;
+    apply(r, JSM_ITEM_LEVEL, JSM_LEVEL_MOVE);
+    r->replica.deferred_bytes = 1;
     const struct replica_ack light = {.is_awaited = true, .weight = 50};
     assert_false(r->events.may_ack(r->events.data, &light));
     r->replica.deferred_bytes = 0;
@@ -129,60 +154,31 @@ static void a_delay_sets_a_timer_and_is_reported_as_busy(void **state)
     assert_int_equal(r->timers[CORE_TIMER_PACE], r->mono_ns + REPLICA_ACK_DELAY_MAX_MS * MS);
     core_before_sleep(r->core);
     assert_true(r->replica.is_busy);
-    (void)weigh(r, (struct cb_command){.op = CB_OP_PUT, .ttr = 3, .body = cb_span_str("x")});
-    assert_true(r->events.may_ack(r->events.data, &ack));
     r->replica.deferred_bytes = 0;
     core_rig_advance(r, 2 * CB_NS_PER_S);
     core_before_sleep(r->core);
     assert_false(r->replica.is_busy);
 }
 
-/* Returns true if the delete of a stored job that arrives now is delayed. */
-static bool delays(struct core_rig *r)
+static void the_largest_extension_lasts_for_a_while(void **state)
 {
-    struct replica_ack ack = {.is_awaited = true, .weight = 1000000 * weigh_delete(r, 1)};
-    assert_true(r->events.may_ack(r->events.data, &(struct replica_ack){0}));
-    return !r->events.may_ack(r->events.data, &ack);
+    (void)state;
+    struct pace_extension e = {0};
+    pace_extend(&e, 4000, NOW);
+    pace_extend(&e, 1000, NOW + 20000 * MS);
+    assert_int_equal(pace_extension_ms(&e, NOW + 29000 * MS), 4000);
+    assert_int_equal(pace_extension_ms(&e, NOW + 30000 * MS), 0);
+    pace_extend(&e, 1000, NOW + 30000 * MS);
+    assert_int_equal(pace_extension_ms(&e, NOW + 59000 * MS), 1000);
 }
 
-static void a_short_ttr_counts_for_its_own_length(void **state)
+static void a_successor_continues_the_extension(void **state)
 {
     struct core_rig *r = *state;
-    begin_slow_commit(r);
-    r->replica.deferred_bytes = 1;
-    (void)weigh(r, (struct cb_command){.op = CB_OP_PUT, .ttr = 30, .body = cb_span_str("x")});
-    assert_true(delays(r));
-    (void)weigh(r, (struct cb_command){.op = CB_OP_PUT, .ttr = 29, .body = cb_span_str("x")});
-    r->mono_ns += 28 * CB_NS_PER_S;
-    assert_false(delays(r));
-    r->mono_ns += CB_NS_PER_S;
-    assert_true(delays(r));
-}
-
-/* A follower's own state lacks the jobs that were put within its backlog. */
-static void the_leader_reports_the_short_ttrs_that_it_grants(void **state)
-{
-    struct core_rig *r = *state;
-    begin_slow_commit(r);
-    core_rig_role(r, REPLICA_FOLLOWER);
-    r->replica.deferred_bytes = 1;
-    core_heard(r->core, 3, &(struct core_word){.has_short_ttrs = true}, 0);
-    assert_true(delays(r));
-    core_heard(r->core, 1, &(struct core_word){.has_short_ttrs = true}, 0);
-    assert_false(delays(r));
-    r->mono_ns += 10 * CB_NS_PER_S;
-    const struct cb_command commands[] = {
-        {.op = CB_OP_PUT, .conn = 1, .ttr = 5, .body = cb_span_str("x")},
-        {.op = CB_OP_RESERVE_JOB, .conn = 1, .id = 3}};
-    for (size_t i = 0; i < 2; i++) {
-        const struct jsm_item item = {.kind = JSM_ITEM_REQUEST,
-                                      .session = 1,
-                                      .number = ++r->requests,
-                                      .command = commands[i]};
-        assert_false(core_rig_word(r).has_short_ttrs);
-        core_rig_apply(r, core_rig_entry(r, &item, 1), true);
-    }
-    assert_true(core_rig_word(r).has_short_ttrs);
+    apply(r, JSM_ITEM_EXTEND_TTRS, 5000);
+    apply(r, JSM_ITEM_RESUME, 0);
+    core_rig_role(r, REPLICA_LEADER);
+    assert_int_equal(core_pace_ttr_extension_ms(r->core), 5000);
 }
 
 static void run(struct core_rig *r, unsigned ms)
@@ -203,8 +199,10 @@ static void a_leader_names_the_follower_that_sets_the_pace(void **state)
     r->replica.is_busy_of[0] = r->replica.is_busy_of[2] = true;
     run(r, 3000);
     assert_int_equal(core_slow_database(r->core), 0);
+    assert_int_equal(core_pace_ttr_extension_ms(r->core), 0);
     r->replica.is_quorum_busy = true;
     run(r, 200);
+    assert_in_range(core_pace_ttr_extension_ms(r->core), 2 * 1000, 2 * 3200);
     assert_int_equal(core_slow_database(r->core), 3);
     assert_true(core_rig_reports(r, "n3"));
     r->replica.is_quorum_busy = false;
@@ -239,11 +237,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(changed_jobs_are_delayed_up_to_a_limit),
         cmocka_unit_test(the_overdraft_is_spread_over_several_commits),
-        cmocka_unit_test(short_ttrs_rule_out_delays),
+        cmocka_unit_test(nothing_is_delayed_unless_leaders_extend_ttrs),
         TEST(only_stored_jobs_count_and_only_behind_a_commit),
+        TEST(the_overdraft_has_a_limit),
         TEST(a_delay_sets_a_timer_and_is_reported_as_busy),
-        TEST(a_short_ttr_counts_for_its_own_length),
-        TEST(the_leader_reports_the_short_ttrs_that_it_grants),
+        cmocka_unit_test(the_largest_extension_lasts_for_a_while),
+        TEST(a_successor_continues_the_extension),
         TEST(a_leader_names_the_follower_that_sets_the_pace),
         TEST(a_handover_waits_for_a_busy_successor),
     };

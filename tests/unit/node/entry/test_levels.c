@@ -38,7 +38,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [7] = {0xaf36cbfc6e66df83, 0x822eb86bebeafcc9, 0xa6b5e35a766f330b, 0xe2a458c2ef9ad9c0},
     [8] = {0x21d2a5216991962a, 0x56160f3f8f086b3c, 0x3b9f6f353fdd4580, 0x400d393078214b1f},
     [9] = {0x7bc0245d95c8969b, 0x8756f6c524909014, 0xc8aed56f628cc74c, 0xb33767f316684a0d},
-    [10] = {0x5635995cbc678321, 0x8a4d7ab8304f493f, 0xbb6da5bfcf5407ba, 0x991d53384448dd70},
+    [10] = {0x1e7eb20efa515473, 0x96702fe938e9e01d, 0x0b6bcb9f5ca4dd11, 0x991d53384448dd70},
 };
 
 struct run {
@@ -304,6 +304,9 @@ static struct digests run_level(uint32_t level)
     for (uint64_t index = 1; index <= ENTRIES; index++) {
         if (index % ENTRIES_PER_SESSION == 1) {
             open_session(&r, index);
+        }
+        if (level >= JSM_LEVEL_MOVE && index % 4 != 1) {
+            add(&r, (struct jsm_item){.kind = JSM_ITEM_EXTEND_TTRS, .number = below(&r, 3000)});
         }
         for (int i = 0; i < ITEMS_PER_ENTRY; i++) {
             add_request(&r);

@@ -569,6 +569,8 @@ struct jsm_entry seeded_log_next(struct seeded_log *l, const struct jsm *m, uint
     l->n_items = l->n_texts = 0;
     if (percent(l, 3)) {
         add_leader_item(l);
+    } else if (l->last_level >= JSM_LEVEL_MOVE && percent(l, 15)) {
+        add(l, (struct jsm_item){.kind = JSM_ITEM_EXTEND_TTRS, .number = below(l, 4000)});
     }
     add_raise(l);
     follow_sessions(l);

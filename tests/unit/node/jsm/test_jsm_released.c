@@ -47,7 +47,7 @@ static const struct {
     [7] = {420, 0x6459fa6c057d50d8, 0x5a7d11874ed8b3bc},
     [8] = {100, 0x7ff1c37a9afb33f3, 0xc78adb561dd3a883},
     [9] = {40, 0x250bb3d1a551946a, 0x8153b5700781879c},
-    [10] = {80, 0x7b3a098737a5a592, 0xf8287e697fa757ee},
+    [10] = {80, 0x5873641252fc83f2, 0x86e6fcae397795df},
 };
 
 #define FOLD(digest, ...)                                                                          \
@@ -238,7 +238,8 @@ static void a_rule_that_begins_one_level_early_or_late_is_noticed(void **state)
     unsigned n_missed = 0;
     for (enum jsm_rule rule = 0; rule < JSM_RULE_END; rule++) {
         for (uint32_t level = jsm_rule_level(rule) - 1; level <= jsm_rule_level(rule); level++) {
-            bool has_new_input = rule == JSM_RULE_SEEN_RESERVES && level < jsm_rule_level(rule);
+            bool has_new_input = (rule == JSM_RULE_SEEN_RESERVES || rule == JSM_RULE_EXTEND_TTRS) &&
+                                 level < jsm_rule_level(rule);
             if (!(has_new_input ? is_noticed_before_raise(rule) : is_noticed(rule, level))) {
                 print_error("no log of feature level %u notices %s\n", level, names[rule]);
                 n_missed++;

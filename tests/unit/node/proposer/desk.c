@@ -47,6 +47,12 @@ static uint64_t background_capacity(void *data)
     return d->lacks_background_capacity ? 0 : DESK_BACKGROUND_CAPACITY;
 }
 
+static uint32_t ttr_extension_ms(void *data)
+{
+    const struct desk *d = data;
+    return d->ttr_extension_ms;
+}
+
 static bool must_wait(void *data)
 {
     return ((struct desk *)data)->store_is_behind;
@@ -192,6 +198,7 @@ static void make_proposer(struct desk *d)
                                      .confirm = confirm,
                                      .must_wait = must_wait,
                                      .background_capacity = background_capacity,
+                                     .ttr_extension_ms = ttr_extension_ms,
                                      .unstored = unstored,
                                      .send = send,
                                      .can_send = can_send,

@@ -53,6 +53,7 @@ struct desk {
     enum proposer_append append_result;
     bool store_is_behind;
     bool lacks_background_capacity;
+    uint32_t ttr_extension_ms;
     uint64_t n_unstored; /* entries that wait for the leader's disk */
     bool can_confirm;    /* the other members can be asked who leads */
     uint64_t round;      /* the last one that they were asked in */

@@ -1,4 +1,5 @@
-/* Background work takes only the capacity that it is given, and delays nothing else. */
+/* Background work takes only the capacity that it is given, and delays nothing else. The same holds
+ * for TTRs that are extended. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -52,11 +53,16 @@ static int setup_older(void **state)
     return 0;
 }
 
+static void raise_level(uint32_t level)
+{
+    const struct jsm_item raise = {.kind = JSM_ITEM_LEVEL, .number = level};
+    jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = &raise, .n_items = 1});
+}
+
 static int setup(void **state)
 {
-    const struct jsm_item raise = {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_ALLOWANCE};
     setup_older(state);
-    jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = &raise, .n_items = 1});
+    raise_level(JSM_LEVEL_ALLOWANCE);
     return 0;
 }
 
@@ -172,6 +178,56 @@ static void older_members_get_no_allowance(void **state)
     assert_false(desk_entry(&d, d.n_log - 1, &header).allowance.is_set);
 }
 
+/* The job has a TTR of 1 s. */
+static void reserve_with_extension(uint32_t ms)
+{
+    put("running", 1, 0);
+    run((struct cb_command){.op = CB_OP_RESERVE_JOB, .id = 1});
+    d.ttr_extension_ms = ms;
+    d.lacks_background_capacity = false;
+}
+
+static void an_extended_ttr_ends_later_and_needs_no_entry_before(void **state)
+{
+    (void)state;
+    raise_level(JSM_LEVEL_MOVE);
+    reserve_with_extension(2000);
+    put("other", 1, 2);
+    unsigned n_entries = d.n_log;
+    pass(2990);
+    assert_int_equal(ready("other"), 1);
+    assert_int_equal(ready("running"), 0);
+    assert_in_range(d.n_log - n_entries, 1, 3);
+    pass(15);
+    assert_int_equal(ready("running"), 1);
+}
+
+static void a_read_is_answered_during_an_extension(void **state)
+{
+    (void)state;
+    raise_level(JSM_LEVEL_MOVE);
+    reserve_with_extension(60000);
+    pass(1500);
+    desk_read(&d, &s, 1, WIRE_READ_STATS, 0);
+    pass(5);
+    assert_non_null(desk_find_read(&s, 1));
+    assert_int_equal(ready("running"), 0);
+    d.ttr_extension_ms = 0;
+    pass(5);
+    assert_int_equal(ready("running"), 1);
+}
+
+static void older_members_get_no_extension(void **state)
+{
+    (void)state;
+    struct entry_header header;
+    reserve_with_extension(2000);
+    pass(1005);
+    assert_int_equal(ready("running"), 1);
+    const struct jsm_entry last = desk_entry(&d, d.n_log - 1, &header);
+    assert_int_equal(jsm_ttr_extension_ms(&last), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -182,6 +238,9 @@ int main(void)
         TEST(flooded_tubes_share_the_capacity),
         TEST(a_kick_is_complete_before_its_records_are),
         TEST(expiry_and_large_calls_wait_for_capacity),
+        TEST(an_extended_ttr_ends_later_and_needs_no_entry_before),
+        TEST(a_read_is_answered_during_an_extension),
+        TEST(older_members_get_no_extension),
         cmocka_unit_test_setup_teardown(older_members_get_no_allowance, setup_older, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -45,6 +45,12 @@ static uint64_t unstored(void *data)
     return 0;
 }
 
+static uint32_t ttr_extension_ms(void *data)
+{
+    (void)data;
+    return 0;
+}
+
 static uint64_t background_capacity(void *data)
 {
     (void)data;
@@ -169,6 +175,7 @@ static int setup(void **state)
                                      .append = append,
                                      .must_wait = must_wait,
                                      .background_capacity = background_capacity,
+                                     .ttr_extension_ms = ttr_extension_ms,
                                      .unstored = unstored,
                                      .send = service_stream_send,
                                      .can_send = service_stream_can_send,
