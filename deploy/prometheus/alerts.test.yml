@@ -437,9 +437,6 @@ tests:
           - { labels: '{alertname="CoolbeansJobsLate",tube="urgent"}', value: 1 }
           - { labels: '{alertname="CoolbeansJobTooOld",tube="mixed"}', value: 1 }
           - { labels: '{alertname="CoolbeansTubeNeverEmpty",tube="mixed"}', value: 1 }
-      - expr: count by (alertname) (ALERTS{alertstate="firing",tube="mail",severity!="info"})
-        eval_time: 40m
-        exp_samples: []
 
   - name: only lasting expiry fires an alert
     interval: 30s

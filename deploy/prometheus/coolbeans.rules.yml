@@ -133,11 +133,10 @@ groups:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
           description: "The node has just restarted, or its disk or network is too slow."
           runbook: operations/troubleshooting.md#a-member-is-unhealthy
-      # A job may be kept on purpose, so this wakes nobody. CoolbeansJobsFailed reports an incident.
       - alert: CoolbeansJobsBuried
         expr: last_over_time(tube:coolbeans:failed_jobs[2m]) > 0
         for: 10m
-        labels: { severity: info }
+        labels: { severity: warning }
         annotations:
           summary: "{{ $value }} buried jobs or dead letters of {{ or $labels.tube `the smaller tubes` }}"
           description: "Workers gave up on them, or they reached max-attempts or expired. Fix the cause, then run 'coolbeans redrive'."
