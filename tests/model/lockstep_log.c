@@ -190,15 +190,6 @@ static struct cb_span make_tube_list(struct cb_rng *rng, const struct lockstep_p
     return keep(&text);
 }
 
-static bool has_key(struct cb_span policies, enum cb_policy_key key)
-{
-    struct cb_policies set;
-    bool has = cb_policies_decode(&set, policies) == CB_POLICIES_OK &&
-               cb_policy_get(cb_policies_match(&set, tube_name(0)), key) != NULL;
-    cb_policies_fini(&set);
-    return has;
-}
-
 static bool has_debounce(const struct model *m)
 {
     return cb_policy_get(cb_policies_match(&m->policies, tube_name(0)), CB_POLICY_DEBOUNCE) != NULL;
@@ -221,16 +212,16 @@ static struct cb_command make_policy_operation(struct cb_rng *rng,
                                                             : CB_SPAN_NULL};
     }
     const struct cb_span tubes[] = {tube_name(0), tube_name(1), tube_name(2), tube_name(3)};
-    bool wants_groups = p->has_groups && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 85);
-    bool wants_resends =
+    bool wants[CB_POLICY_KEY_END] = {false};
+    wants[CB_POLICY_GROUP] = p->has_groups && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 85);
+    wants[CB_POLICY_RESEND_WINDOW] =
         p->weights[CB_OP_PUT_TRACKED] > 0 && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 80);
-    bool wants_debounce = m->level >= JSM_LEVEL_MOVE && !wants_resends && percent(rng, 40);
+    wants[CB_POLICY_DEBOUNCE] =
+        m->level >= JSM_LEVEL_MOVE && !wants[CB_POLICY_RESEND_WINDOW] && percent(rng, 40);
     do {
         cb_buf_clear(&bytes);
         lockstep_policies(rng, tubes, 4, (uint32_t)m->level, &bytes);
-    } while ((wants_resends && !has_key(cb_buf_span(&bytes), CB_POLICY_RESEND_WINDOW)) ||
-             (wants_debounce && !has_key(cb_buf_span(&bytes), CB_POLICY_DEBOUNCE)) ||
-             (wants_groups && !has_key(cb_buf_span(&bytes), CB_POLICY_GROUP)));
+    } while (!lockstep_has_keys(cb_buf_span(&bytes), tubes[0], wants));
     return (struct cb_command){.op = CB_OP_POLICIES_SET,
                                .position = m->policies_version + percent(rng, 5),
                                .body = keep(&bytes)};

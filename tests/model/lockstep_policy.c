@@ -91,6 +91,19 @@ void lockstep_policies(struct cb_rng *rng,
     }
 }
 
+bool lockstep_has_keys(struct cb_span policies, struct cb_span tube, const bool *wants)
+{
+    struct cb_policies set;
+    bool is_valid = cb_policies_decode(&set, policies) == CB_POLICIES_OK;
+    bool has_all = true;
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END && has_all; key++) {
+        has_all =
+            !wants[key] || (is_valid && cb_policy_get(cb_policies_match(&set, tube), key) != NULL);
+    }
+    cb_policies_fini(&set);
+    return has_all;
+}
+
 struct cb_command lockstep_caps(struct cb_rng *rng, const struct model *m, struct cb_span ns)
 {
     struct cb_caps caps = {.ns = ns};

@@ -12,6 +12,8 @@ void lockstep_policies(struct cb_rng *rng,
                        uint32_t n_tubes,
                        uint32_t level,
                        struct cb_buf *out);
+/* Returns true if the set gives the tube each wanted key. */
+bool lockstep_has_keys(struct cb_span policies, struct cb_span tube, const bool *wants);
 /* Returns a job for which `wanted` holds if there is one, mostly; NULL if there is no job. */
 const struct model_job *lockstep_pick_job(struct cb_rng *rng,
                                           const struct model *m,
