@@ -67,10 +67,10 @@ def io_bytes(c, name, *keys):
 
 def wait_until_quiet(c, name):
     """Returns when the node last used its database heavily. No command shows that a bulk kick's records are stored."""
-    busy, seen = time.monotonic(), io_bytes(c, name, "wchar", "read_bytes")
+    busy, seen = time.monotonic(), io_bytes(c, name, "write_bytes", "read_bytes")
     while time.monotonic() < busy + QUIET_S:
         time.sleep(1)  # the interval of the samples
-        seen, before = io_bytes(c, name, "wchar", "read_bytes"), seen
+        seen, before = io_bytes(c, name, "write_bytes", "read_bytes"), seen
         pending = (c.status(name) or {}).get("counters", {}).get("store_pending_bytes", 0)
         if seen > before + QUIET_BYTES or pending > QUIET_BYTES / 20:
             busy = time.monotonic()
