@@ -190,11 +190,6 @@ static struct cb_span make_tube_list(struct cb_rng *rng, const struct lockstep_p
     return keep(&text);
 }
 
-static bool has_debounce(const struct model *m)
-{
-    return cb_policy_get(cb_policies_match(&m->policies, tube_name(0)), CB_POLICY_DEBOUNCE) != NULL;
-}
-
 static struct cb_command make_policy_operation(struct cb_rng *rng,
                                                const struct lockstep_profile *p,
                                                const struct model *m,
@@ -334,7 +329,7 @@ static struct cb_command add_fields(struct cb_rng *rng,
         q.body = make_body(rng, p, m);
         __attribute__((fallthrough));
     case CB_OP_RELEASE:
-        q.delay = percent(rng, has_debounce(m) ? 20 : 60) ? 0 : below(rng, p->delay_max + 1);
+        q.delay = percent(rng, 60) ? 0 : below(rng, p->delay_max + 1);
         __attribute__((fallthrough));
     case CB_OP_BURY:
         q.pri = pris[below(rng, 8)];
