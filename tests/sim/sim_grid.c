@@ -335,6 +335,9 @@ static const char *excuse_for_wait(const struct run *r)
                           grid_is(row, GRID_PAST, "missed") && grid_is(row, GRID_LOAD, "puts");
         return has_puts && (is_at_most_twice || !is_covered) ? "earlier_backlog" : NULL;
     }
+    if (has_puts && grid_is(row, GRID_EVENT, "kill|stop")) {
+        return is_at_most_twice ? "slow_successor" : NULL;
+    }
     bool is_crowded = grid_has_load(row, "crowd") || grid_has_load(row, "cycles") ||
                       grid_has_load(row, "cyclers") || grid_has_load(row, "workers");
     bool needs_backlog_stored = has_puts || grid_is(row, GRID_EVENT, "stop");
