@@ -96,7 +96,7 @@ TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
           "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job",
           "outage", "unfinished", "retry-count", "retry", "bury-count", "bury", "take", "pause-group",
-          "run-schedule", "pause-schedule", "resume-schedule", "move", "move-caveats"}
+          "run-schedule", "pause-schedule", "resume-schedule", "move", "move-caveats", "events"}
 OUTSIDE = f"{SECRET}-letters"  # the operator's dead-letter tube
 TAILS_MAX = 32  # JOBS_READERS_MAX
 
@@ -265,6 +265,22 @@ def dead_letters_of(worker, team):
     return jobs
 
 
+def events_of_the_own_namespace(options):
+    with two_teams(options, "events") as (c, shop, blog):
+        blog("pause", SECRET, "1h")
+        shop("pause", "mail", "1h")
+        (c.dir / "secret").write_text(key := "0123456789abcdef")
+        dashboard.start(c, "--listen", address := free_address(), "--user-header=User", "--secret-file",
+                        c.dir / "secret", identity=c.tls.bundle("shop"))
+        visitor = dashboard.Visitor(address, {"User": "ann", "X-Coolbeans-Secret": key})
+        for query in "", f"?tube=blog/{SECRET}":
+            # A loaded host can add events of the cluster, but none that lasts.
+            equal([(e["kind"], e["tube"]) for e in visitor.get(f"events{query}")["events"] if e["tube"]],
+                  [] if query else [("pause", "mail")], f"the events{query}")
+        until("the team's probes succeed", 60,
+              lambda: all(e["end_ms"] or e["tube"] for e in visitor.get("events")["events"]))
+
+
 def failed(tool, *words):
     return [job["id"] for job in tool.json("jobs", "--failed", *words)["jobs"]]
 
@@ -380,6 +396,7 @@ def tails_leave_room(options):
 
 
 if __name__ == "__main__":
-    testing.main([nothing_of_the_neighbor, dead_letters_in_one_outside_tube, dead_letters_with_a_history,
+    testing.main([nothing_of_the_neighbor, events_of_the_own_namespace,
+                  dead_letters_in_one_outside_tube, dead_letters_with_a_history,
                   a_dead_letter_that_a_put_can_update_is_deleted, clear_keeps_a_job_that_became_a_dead_letter_meanwhile,
                   tails_leave_room])

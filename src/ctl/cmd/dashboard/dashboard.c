@@ -158,7 +158,7 @@ const struct cli_command cmd_dashboard = {
     .description = "Serves a web page with the cluster, its tubes and their jobs, and prints its "
                    "address. By default it listens on loopback, for one person. With --listen or "
                    "--public-url it serves a team: it then requires a login, logs each action, and "
-                   "keeps graphs of the last 24 hours.",
+                   "keeps graphs of the last 24 hours and a list of events.",
     .examples = "coolbeans dashboard\n"
                 "ssh -t -L 8300:127.0.0.1:8300 HOST coolbeans dashboard --port 8300\n"
                 "coolbeans dashboard --public-url https://ops.example.com/queue \\\n"

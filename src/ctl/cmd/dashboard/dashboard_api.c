@@ -8,6 +8,7 @@
 #include "common/sys/cb_log.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/dashboard/dashboard_jobs.h"
+#include "ctl/cmd/dashboard/dashboard_probe.h"
 #include "ctl/cmd/dashboard/dashboard_schedules.h"
 #include "ctl/cmd/dashboard/dashboard_selections.h"
 #include "ctl/jobs/ctl_action.h"
@@ -42,6 +43,18 @@ static json_t *get_overview(struct ctl_queue *q, const struct dashboard_args *a)
 static json_t *get_outage(CB_UNUSED struct ctl_queue *q, const struct dashboard_args *a)
 {
     return json_pack("{s:O?}", "outage", a->overview->outage);
+}
+
+/* It needs no cluster, so it also works during an outage. */
+static json_t *get_events(CB_UNUSED struct ctl_queue *q, const struct dashboard_args *a)
+{
+    if (!a->overview->is_shared) {
+        return json_pack("{s:n,s:[]}", "since_ms", "events");
+    }
+    int64_t offset_ms = dashboard_wall_offset_ms();
+    json_t *answer = dashboard_events_json(&a->overview->events, a->tube, offset_ms);
+    ctl_json_set(answer, "now_ms", json_integer(dashboard_now_ms() + offset_ms));
+    return answer;
 }
 
 static json_t *get_policy(struct ctl_queue *q, const struct dashboard_args *a)
@@ -174,6 +187,7 @@ static const struct route {
 } routes[] = {
     {"GET", "overview", get_overview, .needs_tube = false},
     {"GET", "outage", get_outage, .needs_tube = false},
+    {"GET", "events", get_events, .needs_tube = false},
     {"GET", "jobs", dashboard_get_jobs, .needs_tube = true},
     {"GET", "unfinished", dashboard_get_unfinished, .needs_tube = true},
     {"GET", "job", dashboard_get_job, .needs_tube = false},
@@ -258,6 +272,8 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
            ctl_text_read_number(arg(r, "reserves", "0"), "a number", &a->reserves, error) &&
            ctl_text_read_number(arg(r, "fingerprint", "0"), "a number", &a->fingerprint, error) &&
            ctl_text_read_number(arg(r, "expected", "0"), "a number", &a->expected, error) &&
+           ctl_text_read_number(arg(r, "since_ms", "0"), "a time", &a->period.since_ms, error) &&
+           ctl_text_read_number(arg(r, "until_ms", "0"), "a time", &a->period.until_ms, error) &&
            ctl_text_read_number(arg(r, "kind", "0"), "a number", &a->kind, error) &&
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
 }
@@ -372,6 +388,12 @@ static unsigned answer_call(struct dashboard_args *a, struct jobs_move *move, st
     if (!read_args(a->call->request, a, body) ||
         (a->move != NULL && !read_move(a->call->request, a, body)) ||
         (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body))) {
+        return 400;
+    }
+    if (ctl_period_is_set(a->period) && a->condition == CB_CONDITION_NONE &&
+        route->answer != dashboard_get_finished && route->answer != dashboard_get_failures) {
+        cb_buf_append_str(body, "since_ms and until_ms select by the time of the last failure; "
+                                "add condition=failed or condition=retrying");
         return 400;
     }
     if (route->answer == post_pause_group && a->group == NULL) {

@@ -32,10 +32,11 @@ struct dashboard_args {
     bool is_search; /* `grep` also matches as --where does */
     uint32_t state, condition, order, sort, seconds;
     uint64_t id, from, list, below_id, kicks, reserves, fingerprint;
-    uint64_t kind;          /* of failed jobs, as dashboard_get_failures gives it; 0: any */
-    uint64_t expected;      /* the schedule's manual runs, as the page saw them */
-    const char *to;         /* the new tube of a move, or NULL */
-    struct jobs_move *move; /* and its other values */
+    struct ctl_period period; /* of a job's last failure, or of its end */
+    uint64_t kind;            /* of failed jobs, as dashboard_get_failures gives it; 0: any */
+    uint64_t expected;        /* the schedule's manual runs, as the page saw them */
+    const char *to;           /* the new tube of a move, or NULL */
+    struct jobs_move *move;   /* and its other values */
 };
 
 /* Returns whether the call makes or prepares a change. Any thread may call this. */

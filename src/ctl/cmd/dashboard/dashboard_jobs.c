@@ -122,6 +122,8 @@ struct ctl_selection dashboard_selection(const struct dashboard_args *a)
                               .filter = {.grep = {a->grep},
                                          .group = a->group,
                                          .schedule = a->schedule,
+                                         .failed = a->period,
+                                         .has_time = ctl_period_is_set(a->period),
                                          .accepts = a->kind != 0 ? has_kind : NULL,
                                          .data = a}};
     if (a->is_search) {
@@ -158,8 +160,12 @@ struct listing {
 static void add_job(void *data, const struct wire_job_row *job)
 {
     const struct listing *l = data;
-    json_array_append_new(l->jobs,
-                          with_preview(job_json(job, PREVIEW_BYTES), job->body, job->size));
+    json_t *row = with_preview(job_json(job, PREVIEW_BYTES), job->body, job->size);
+    if (ctl_period_is_set(l->args->period)) {
+        ctl_json_set_number(row, "failed_ms",
+                            cb_excess(l->args->overview->queue->page_ms, job->cause_ago_ms));
+    }
+    json_array_append_new(l->jobs, row);
 }
 
 static void add_failure(void *data, const struct wire_job_row *job)
@@ -194,9 +200,13 @@ static json_t *list_jobs(struct ctl_queue *q,
     query.from = a->from;
     query.order = a->order;
     query.body_bytes = (uint32_t)body_bytes;
+    q->undated = 0;
     bool ok = ctl_queue_grep(q, &query, &s.filter, limit, add, &l);
     json_t *answer =
         ok ? json_pack("{s:O,s:I}", "jobs", l.jobs, "next", (json_int_t)query.from) : NULL;
+    if (ok && q->undated > 0) {
+        ctl_json_set_number(answer, "skipped_unknown_time", q->undated);
+    }
     json_decref(l.jobs);
     return answer;
 }
@@ -273,10 +283,11 @@ json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args 
     struct ctl_history *h = ctl_queue_history(q);
     const struct ctl_coverage *coverage = ctl_history_coverage(h);
     const struct ctl_filter filter = dashboard_selection(a).filter;
-    struct ctl_history_listing l = {.query.from = a->from,
-                                    .filter = &filter,
-                                    .limit = JOBS_SHOWN,
-                                    .until_ns = q->list_until_ns};
+    struct ctl_history_listing l = {
+        .query = {.from = a->from, .since_ms = a->period.since_ms, .until_ms = a->period.until_ms},
+        .filter = &filter,
+        .limit = JOBS_SHOWN,
+        .until_ns = q->list_until_ns};
     json_t *jobs = json_array();
     (void)snprintf(l.query.tube, sizeof(l.query.tube), "%s", a->tube);
     json_t *answer = NULL;

@@ -9,6 +9,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_repair.h"
+#include "ctl/cmd/dashboard/dashboard_probe.h"
 #include "ctl/jobs/ctl_diagnosis.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_schedules.h"
@@ -16,6 +17,7 @@
 #define TUBES_SHOWN 50
 #define CONCERNS_SHOWN 12
 #define SAMPLE_NS (30 * CB_NS_PER_S) /* limits the time between two samples */
+#define PROBE_NS (2 * CB_NS_PER_S)
 /* A reading is reused for this multiple of its duration, which limits the leader's work. */
 #define REUSE_FACTOR 40
 #define REUSE_MIN_NS (500 * CB_NS_PER_MS)
@@ -25,7 +27,30 @@
 static const char *const graphed_totals[] = {
     "failed",       "retrying",         "failures_per_hour", "runs_per_hour",
     "due",          "reserved",         "scheduled",         "oldest_due_ms",
-    "runs_per_min", "finished_per_min", "failures_per_min",  NULL};
+    "runs_per_min", "finished_per_min", "failures_per_min",  "run_p50_ms",
+    "run_p99_ms",   "wait_p50_ms",      "wait_p99_ms",       NULL};
+
+enum { N_TIMES = 4 };
+static const char *const graphed_times[N_TIMES] = {"run_p50_ms", "run_p99_ms", "wait_p50_ms",
+                                                   "wait_p99_ms"};
+
+/* Returns 0 only if nothing was measured. */
+static uint64_t time_ms(const struct wire_tube_row *t, size_t which)
+{
+    const struct wire_tube_activity *a = &t->activity;
+    const uint64_t us[N_TIMES] = {a->run_p50_us, a->run_p99_us, a->wait_p50_us, a->wait_p99_us};
+    return (us[which] + 999) / 1000;
+}
+
+/* Returns the name of that series in `of_times`. */
+static struct cb_span
+time_series(struct cb_span tube, size_t which, uint8_t out[static CB_TUBE_NAME_MAX + 1])
+{
+    size_t len = cb_min(tube.len, CB_TUBE_NAME_MAX);
+    memcpy(out, tube.ptr, len);
+    out[len] = (uint8_t)which;
+    return cb_span(out, len + 1);
+}
 
 static uint64_t now_ns(void)
 {
@@ -111,12 +136,27 @@ static json_t *tube_json(const struct wire_tube_row *row)
     ctl_json_set_number(tube, "runs_per_min", row->flow.runs);
     ctl_json_set_number(tube, "finished_per_min", diagnosis_finished(row));
     ctl_json_set_number(tube, "failures_per_min", row->flow.failures);
+    for (size_t i = 0; i < N_TIMES; i++) {
+        ctl_json_set_number(tube, graphed_times[i], time_ms(row, i));
+    }
     struct cb_buf text = CB_BUF_NULL;
     ctl_diagnosis_label(&text, row);
     ctl_json_set(tube, "label", ctl_json_take_text(&text));
     ctl_diagnosis_facts(&text, row);
     ctl_json_set(tube, "facts", ctl_json_take_text(&text));
     return tube;
+}
+
+/* Percentiles cannot be merged. Their mean by runs keeps one tube of long jobs from hiding all. */
+static uint64_t mean_time_ms(const struct ctl_tubes *tubes, size_t which)
+{
+    double sum = 0, runs = 0;
+    for (const struct wire_tube_row *t = tubes->rows; t < tubes->rows + tubes->n; t++) {
+        double weight = time_ms(t, which) > 0 ? (double)ctl_tube_per_hour(t, t->activity.runs) : 0;
+        sum += weight * (double)time_ms(t, which);
+        runs += weight;
+    }
+    return runs > 0 ? (uint64_t)(sum / runs + 0.5) : 0;
 }
 
 static json_t *total_json(const struct ctl_tubes *tubes)
@@ -135,6 +175,9 @@ static json_t *total_json(const struct ctl_tubes *tubes)
     ctl_json_set_number(total, "oldest_due_ms", oldest_ms);
     ctl_json_set_number(total, "runs_per_hour", sums.activity.runs);
     ctl_json_set_number(total, "failures_per_hour", sums.activity.failures);
+    for (size_t i = 0; i < N_TIMES; i++) {
+        ctl_json_set_number(total, graphed_times[i], mean_time_ms(tubes, i));
+    }
     return total;
 }
 
@@ -191,6 +234,7 @@ static void record(struct dashboard_overview *o)
     dashboard_history_begin(&o->of_tubes, o->read_ns / CB_NS_PER_S);
     dashboard_history_begin(&o->of_finished, o->read_ns / CB_NS_PER_S);
     dashboard_history_begin(&o->of_failures, o->read_ns / CB_NS_PER_S);
+    dashboard_history_begin(&o->of_times, o->read_ns / CB_NS_PER_S);
     for (const char *const *key = graphed_totals; *key != NULL; key++) {
         json_int_t value = json_integer_value(json_object_get(o->total, *key));
         dashboard_history_add(&o->of_totals, cb_span_str(*key), (uint64_t)value);
@@ -200,7 +244,14 @@ static void record(struct dashboard_overview *o)
         dashboard_history_add(&o->of_tubes, t->name, t->ready);
         dashboard_history_add(&o->of_finished, t->name, diagnosis_finished(t));
         dashboard_history_add(&o->of_failures, t->name, t->flow.failures);
+        for (size_t which = 0; which < N_TIMES && t->activity.window_ms > 0; which++) {
+            uint8_t name[CB_TUBE_NAME_MAX + 1];
+            dashboard_history_add(&o->of_times, time_series(t->name, which, name),
+                                  time_ms(t, which));
+        }
     }
+    dashboard_events_sample(&o->events, (int64_t)(o->read_ns / CB_NS_PER_MS), o->tubes.rows,
+                            o->tubes.n);
 }
 
 /* A failure is reused too. Otherwise each waiting page would add a timeout to the others' wait. */
@@ -224,6 +275,21 @@ static void refresh(struct dashboard_overview *o)
     }
 }
 
+static void probe(struct dashboard_overview *o)
+{
+    bool has_leader = dashboard_probe_leader(&o->events, o->queue->leader, cb_buf_span(&o->error));
+    if (has_leader && cb_buf_len(&o->error) > 0) { /* the error may be older than this leader */
+        refresh(o);
+        (void)dashboard_probe_leader(&o->events, o->queue->leader, cb_buf_span(&o->error));
+    }
+    uint64_t began_ns = now_ns();
+    if (!o->events.is_down && o->tubes.tracks_failures && began_ns >= o->listing_due_ns) {
+        dashboard_probe_failures(&o->events, o->queue);
+        o->listing_due_ns = now_ns() + cb_min(REUSE_FACTOR * (now_ns() - began_ns), REUSE_MAX_NS);
+    }
+    o->probe_due_ns = now_ns() + PROBE_NS;
+}
+
 uint64_t dashboard_overview_tick(struct dashboard_overview *o)
 {
     if (!o->is_shared) {
@@ -232,7 +298,10 @@ uint64_t dashboard_overview_tick(struct dashboard_overview *o)
     if (o->read_ns == 0 || now_ns() >= o->read_ns + SAMPLE_NS) {
         refresh(o);
     }
-    return cb_excess(o->read_ns + SAMPLE_NS, now_ns());
+    if (now_ns() >= o->probe_due_ns) {
+        probe(o);
+    }
+    return cb_excess(cb_min(o->read_ns + SAMPLE_NS, o->probe_due_ns), now_ns());
 }
 
 /* ---- one page's part ---- */
@@ -250,8 +319,21 @@ history_json(const struct dashboard_overview *o, const struct wire_tube_row *con
         json_object_setn_new(tubes, (const char *)name.ptr, name.len,
                              dashboard_history_json(&o->of_tubes, name));
     }
-    return json_pack("{s:i,s:o,s:o}", "step_ms", DASHBOARD_HISTORY_STEP_S * 1000, "total", totals,
-                     "tubes", tubes);
+    return json_pack("{s:i,s:I,s:o,s:o}", "step_ms", DASHBOARD_HISTORY_STEP_S * 1000, "since_ms",
+                     (json_int_t)o->events.since_ms, "total", totals, "tubes", tubes);
+}
+
+static json_t *tube_history_json(const struct dashboard_overview *o, struct cb_span tube)
+{
+    json_t *history =
+        json_pack("{s:o,s:o}", "finished_per_min", dashboard_history_json(&o->of_finished, tube),
+                  "failures_per_min", dashboard_history_json(&o->of_failures, tube));
+    for (size_t i = 0; i < N_TIMES; i++) {
+        uint8_t name[CB_TUBE_NAME_MAX + 1];
+        ctl_json_set(history, graphed_times[i],
+                     dashboard_history_json(&o->of_times, time_series(tube, i, name)));
+    }
+    return history;
 }
 
 /* Workers use the tube for error texts, but no job stays in it. */
@@ -310,6 +392,7 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
     ctl_json_set(answer, "chosen", chosen != NULL ? tube_json(chosen) : json_null());
     ctl_json_set(answer, "tracks_failures", json_boolean(o->tubes.tracks_failures));
     ctl_json_set_number(answer, "read_ms", o->read_ns / CB_NS_PER_MS);
+    ctl_json_set(answer, "wall_offset_ms", json_integer(dashboard_wall_offset_ms()));
     set_schedules(answer, "blocked_schedules", &o->blocked_schedules);
     set_schedules(answer, "failed_schedules", &o->failed_schedules);
     size_t n =
@@ -327,11 +410,7 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
         ctl_json_set(answer, "history", history_json(o, rows, cb_min(n, TUBES_SHOWN)));
     }
     if (chosen != NULL && o->is_shared) {
-        ctl_json_set(answer, "chosen_history",
-                     json_pack("{s:o,s:o}", "finished_per_min",
-                               dashboard_history_json(&o->of_finished, chosen->name),
-                               "failures_per_min",
-                               dashboard_history_json(&o->of_failures, chosen->name)));
+        ctl_json_set(answer, "chosen_history", tube_history_json(o, chosen->name));
     }
     return answer;
 }

@@ -1,13 +1,14 @@
-/* The cluster's health, its tubes and their history. All pages of a shared dashboard use one copy,
- * so the leader's work does not grow with their number.
+/* The cluster's health, its tubes, their history and the events. All pages of a shared dashboard
+ * use one copy, so the leader's work does not grow with their number.
  *
- * Owns:     that copy and the history, until the process exits.
+ * Owns:     that copy, the history and the events, until the process exits.
  * Threads:  one; calls block.
  * Errors:   NULL with one line in the queue's buffer. */
 #ifndef CB_CTL_CMD_DASHBOARD_DASHBOARD_OVERVIEW_H
 #define CB_CTL_CMD_DASHBOARD_DASHBOARD_OVERVIEW_H
 
 #include "ctl/client/ctl_expiry.h"
+#include "ctl/cmd/dashboard/dashboard_events.h"
 #include "ctl/cmd/dashboard/dashboard_history.h"
 #include "ctl/jobs/ctl_queue.h"
 
@@ -30,6 +31,9 @@ struct dashboard_overview {
     struct cb_buf error; /* of the last reading */
     uint64_t read_ns, took_ns, valid_until_ns;
     struct dashboard_history of_totals, of_tubes, of_finished, of_failures;
+    struct dashboard_history of_times; /* several series for each tube */
+    uint64_t probe_due_ns, listing_due_ns;
+    struct dashboard_events events;
 };
 
 struct dashboard_overview_query {
@@ -40,7 +44,7 @@ struct dashboard_overview_query {
 
 json_t *dashboard_overview_json(struct dashboard_overview *o,
                                 const struct dashboard_overview_query *query);
-/* Takes a sample for the history if one is due. Returns the time until the next call. */
+/* Takes a sample or probes the leader, if that is due. Returns the time until the next call. */
 uint64_t dashboard_overview_tick(struct dashboard_overview *o);
 
 #endif

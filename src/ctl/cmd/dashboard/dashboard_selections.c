@@ -87,7 +87,7 @@ static bool use(struct selection *s, struct ctl_queue *q)
 
 static struct path describe(const struct dashboard_args *a, uint64_t count)
 {
-    const struct path selection = files_path(
+    struct path selection = files_path(
         "tube=%s state=%s jobs=%" PRIu64 " grep=%s group=%s%s", a->tube[0] != '\0' ? a->tube : "*",
         a->state != 0 ? ctl_text_state(a->state) : "any", count,
         cb_log_quote(a->grep != NULL ? a->grep : "").text,
@@ -95,6 +95,10 @@ static struct path describe(const struct dashboard_args *a, uint64_t count)
         a->condition == CB_CONDITION_NONE     ? ""
         : a->condition == CB_CONDITION_FAILED ? " condition=failed"
                                               : " condition=retrying");
+    if (ctl_period_is_set(a->period)) {
+        selection = files_path("%s since_ms=%" PRIu64 " until_ms=%" PRIu64, selection.text,
+                               a->period.since_ms, a->period.until_ms);
+    }
     return a->schedule == NULL && a->kind == 0
                ? selection
                : files_path("%s schedule=%s kind=%" PRIu64, selection.text,
@@ -131,12 +135,12 @@ json_t *dashboard_get_count(struct ctl_queue *q, const struct dashboard_args *a)
     for (size_t at = 0; at < c->tubes.end; at += strlen((const char *)c->tubes.base + at) + 1) {
         json_array_append_new(tubes, json_string((const char *)c->tubes.base + at));
     }
-    return json_pack("{s:I,s:I,s:b,s:I,s:I,s:I,s:I,s:I,s:O,s:o}", "count", (json_int_t)c->count,
+    return json_pack("{s:I,s:I,s:b,s:I,s:I,s:I,s:I,s:I,s:I,s:O,s:o}", "count", (json_int_t)c->count,
                      "list", (json_int_t)s->number, "has_more", c->from != 0, "below_id",
                      (json_int_t)c->below_id, "dead_letters", (json_int_t)c->dead_letters,
                      "retrying", (json_int_t)c->retrying, "of_symfony", (json_int_t)c->of_symfony,
-                     "from_outside", (json_int_t)c->from_outside, "owners", c->owners, "tubes",
-                     tubes);
+                     "from_outside", (json_int_t)c->from_outside, "skipped_unique",
+                     (json_int_t)c->with_key, "owners", c->owners, "tubes", tubes);
 }
 
 /* ---- batches ---- */

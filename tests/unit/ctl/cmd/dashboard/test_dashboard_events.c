@@ -1,0 +1,307 @@
+/* Proves how probes and samples become events: flaps merge, nobody pushes the others out, unknown
+ * times are marked, and an event of failures spans exactly their burst. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "common/base/cb_mem.h"
+#include "ctl/cmd/dashboard/dashboard_events.h"
+
+#define S INT64_C(1000)
+#define MIN (60 * S)
+#define HOUR (60 * MIN)
+#define MANY 100000
+
+static struct dashboard_events all;
+static json_t *listed;
+
+static int reset(void **state)
+{
+    (void)state;
+    memset(&all, 0, sizeof(all));
+    json_decref(listed);
+    listed = NULL;
+    return 0;
+}
+
+/* Returns the number of events, and keeps them for `field`. */
+static size_t list(const char *tube)
+{
+    json_decref(listed);
+    listed = dashboard_events_json(&all, tube, 0);
+    return json_array_size(json_object_get(listed, "events"));
+}
+
+static json_t *field(size_t i, const char *key)
+{
+    return json_object_get(json_array_get(json_object_get(listed, "events"), i), key);
+}
+
+/* An open event ends at -1. */
+static void check_event(size_t i, const char *kind, int64_t start_ms, int64_t end_ms)
+{
+    assert_string_equal(json_string_value(field(i, "kind")), kind);
+    assert_int_equal(json_integer_value(field(i, "start_ms")), start_ms);
+    assert_int_equal(json_is_null(field(i, "end_ms")) ? -1 : json_integer_value(field(i, "end_ms")),
+                     end_ms);
+}
+
+static struct wire_tube_row full(const char *name)
+{
+    return (struct wire_tube_row){.name = cb_span_str(name), .flow.is_full = true};
+}
+
+static void sample(int64_t now_ms, struct wire_tube_row tube)
+{
+    dashboard_events_sample(&all, now_ms, &tube, 1);
+}
+
+static void calm(int64_t now_ms)
+{
+    sample(now_ms, (struct wire_tube_row){.name = cb_span_str("default")});
+}
+
+static void incident(int64_t at_ms, const char *name)
+{
+    calm(at_ms - 30 * S);
+    sample(at_ms, full(name));
+    calm(at_ms + 30 * S);
+}
+
+/* Probes every two seconds, at both times too. */
+static void probes(int64_t from_ms, int64_t to_ms, const char *leader, uint64_t term)
+{
+    for (int64_t at_ms = from_ms; at_ms <= to_ms; at_ms += 2 * S) {
+        dashboard_events_probe(&all, at_ms, &(struct dashboard_probe){leader, term, "down", "."});
+    }
+}
+
+/* ---- tubes ---- */
+
+static void flaps_merge_and_incidents_do_not(void **state)
+{
+    (void)state;
+    for (int i = 1; i <= 100; i++) {
+        incident(i * 15 * MIN, "cron");
+    }
+    incident(30 * HOUR, "cron");
+    assert_int_equal(list(""), 2);
+    check_event(0, "trouble", 30 * HOUR, 30 * HOUR + 30 * S);
+    check_event(1, "trouble", 15 * MIN, 25 * HOUR + 30 * S);
+    assert_int_equal(json_integer_value(field(1, "times")), 100);
+    assert_int_equal(list("other"), 0);
+}
+
+static void times_outside_the_samples_are_marked(void **state)
+{
+    (void)state;
+    sample(0, full("a"));
+    sample(30 * S, full("a"));
+    calm(HOUR);
+    incident(2 * HOUR, "b");
+    assert_int_equal(list(""), 2);
+    check_event(1, "trouble", 0, 30 * S);
+    assert_true(json_is_true(field(1, "start_unseen")) && json_is_true(field(1, "end_unseen")));
+    assert_true(json_is_false(field(0, "start_unseen")) && json_is_false(field(0, "end_unseen")));
+}
+
+static void a_pause_is_an_event_of_its_own(void **state)
+{
+    (void)state;
+    struct wire_tube_row t = full("a");
+    sample(0, t);
+    t.pause_left_ms = HOUR;
+    sample(30 * S, t);
+    sample(MIN, full("a"));
+    assert_int_equal(list("a"), 2);
+    check_event(0, "pause", 30 * S, MIN);
+    check_event(1, "trouble", 0, -1);
+}
+
+static void slow_runs_differ_from_a_flood(void **state)
+{
+    (void)state;
+    struct wire_tube_row t = {.name = cb_span_str("a"),
+                              .ready = 500,
+                              .reserved = 4,
+                              .open_ms = HOUR,
+                              .oldest_ready_ms = MIN,
+                              .activity = {.run_p50_us = 100000, .run_p99_us = 4000000},
+                              .flow = {.runs = 2400, .quiet_ms = 1, .earlier_ms = 50000}};
+    sample(HOUR, t);
+    assert_int_equal(list(""), 1);
+    check_event(0, "trouble", HOUR - MIN, -1); /* when its jobs began to wait */
+    assert_null(field(0, "slow_run_us"));
+    t.flow.runs = 80;
+    sample(HOUR + 30 * S, t);
+    list("");
+    assert_int_equal(json_integer_value(field(0, "slow_run_us")), 3000000);
+}
+
+static void one_tube_cannot_push_others_out(void **state)
+{
+    (void)state;
+    incident(HOUR, "quiet");
+    for (int i = 2; i < 3 * DASHBOARD_ENDED_MAX; i++) {
+        incident(i * HOUR, "hourly");
+    }
+    assert_int_equal(list(""), DASHBOARD_ENDED_MAX);
+    assert_int_equal(json_integer_value(field(0, "start_ms")),
+                     (3 * DASHBOARD_ENDED_MAX - 1) * HOUR);
+    assert_int_equal(list("quiet"), 1);
+    assert_true(json_integer_value(json_object_get(listed, "dropped")) > 0);
+}
+
+static void many_tubes_cannot_push_others_out(void **state)
+{
+    (void)state;
+    struct wire_tube_row *tubes = cb_calloc(MANY + 2, sizeof(*tubes));
+    char(*names)[24] = cb_calloc(MANY, sizeof(*names));
+    incident(MIN, "shop/old");
+    tubes[MANY] = full("shop/new");
+    tubes[MANY + 1] = (struct wire_tube_row){.name = cb_span_str("blog/z"), .pause_left_ms = 1};
+    for (int round = 1; round <= 4; round++) {
+        size_t first = round == 1 ? 0 : MANY - 1000; /* the rest is only for the ended events */
+        for (size_t i = first; i < MANY; i++) {
+            (void)snprintf(names[i], sizeof(names[i]), "blog/%d-%zu", round, i);
+            tubes[i] = full(names[i]);
+        }
+        dashboard_events_sample(&all, round * HOUR, tubes + first, MANY + 2 - first);
+        calm(round * HOUR + 30 * S);
+    }
+    assert_int_equal(list(""), DASHBOARD_ENDED_MAX);
+    assert_int_equal(list("none"), 4); /* the overflows */
+    assert_int_equal(list("shop/old"), 4 + 1);
+    assert_int_equal(list("shop/new"), 4 + 4);
+    assert_int_equal(list("blog/z"), 4 + 4);
+    cb_free(names);
+    cb_free(tubes);
+}
+
+/* ---- the cluster ---- */
+
+static void an_election_differs_from_an_outage(void **state)
+{
+    (void)state;
+    probes(0, 10 * S, "a", 1);
+    probes(12 * S, 14 * S, NULL, 0);
+    probes(16 * S, 100 * S, "b", 2);
+    probes(102 * S, 120 * S, NULL, 0);
+    calm(120 * S + 1);
+    assert_int_equal(list("any"), 2);
+    check_event(0, "outage", 100 * S, -1);
+    probes(122 * S, 200 * S, "a", 3);
+    probes(202 * S, 202 * S, NULL, 0); /* only the dashboard was cut off */
+    probes(204 * S, 300 * S, "a", 3);
+    probes(302 * S, 302 * S, "c", 4); /* between two probes */
+    assert_int_equal(list(""), 4);
+    check_event(0, "leader", 300 * S, 302 * S);
+    check_event(1, "outage", 200 * S, 204 * S);
+    check_event(2, "outage", 100 * S, 122 * S);
+    check_event(3, "leader", 10 * S, 16 * S);
+}
+
+static void a_suspended_dashboard_reports_no_outage(void **state)
+{
+    (void)state;
+    probes(0, 10 * S, "a", 1);
+    probes(HOUR, HOUR, "a", 1);
+    probes(HOUR + 2 * S, HOUR + 20 * S, NULL, 0);
+    probes(2 * HOUR, 2 * HOUR, "a", 1);
+    assert_int_equal(list(""), 3);
+    check_event(0, "gap", HOUR + 20 * S, 2 * HOUR);
+    check_event(1, "outage", HOUR, HOUR + 20 * S);
+    assert_true(json_is_true(field(1, "end_unseen")));
+    check_event(2, "gap", 10 * S, HOUR);
+}
+
+/* ---- failures ---- */
+
+static struct dashboard_failure jobs[1000];
+static size_t n_jobs;
+
+static void fail_jobs(int64_t from_ms, int64_t every_ms, int n)
+{
+    for (int i = 0; i < n; i++) {
+        jobs[n_jobs++] = (struct dashboard_failure){from_ms + i * every_ms, true};
+    }
+}
+
+/* Takes a sample whose diagnosis covers the time since HOUR, and lists the jobs. */
+static void date(int64_t now_ms, bool is_complete)
+{
+    sample(now_ms, (struct wire_tube_row){.name = cb_span_str("mail"),
+                                          .flow.failures = 1,
+                                          .progress = {.unusual_failures = 5,
+                                                       .unusual_ms = (uint64_t)(now_ms - HOUR)}});
+    assert_non_null(dashboard_events_undated(&all));
+    dashboard_failures_date(&dashboard_events_undated(&all)->failures, now_ms, jobs, n_jobs,
+                            is_complete);
+    assert_int_equal(list(""), 1);
+}
+
+static void failures_span_their_bursts(void **state)
+{
+    (void)state;
+    n_jobs = 0;
+    fail_jobs(0, S, 50);              /* an earlier incident */
+    fail_jobs(HOUR + 10 * S, S, 3);   /* single ones within the diagnosis's window */
+    fail_jobs(HOUR + MIN, S / 2, 61); /* the deployment */
+    date(HOUR + 91 * S, true);
+    check_event(0, "failures", HOUR + MIN, -1);
+    fail_jobs(HOUR + 91 * S, S, 3);
+    fail_jobs(HOUR + 3 * MIN, S, 1);
+    date(HOUR + 4 * MIN, true);
+    check_event(0, "failures", HOUR + MIN, HOUR + 93 * S);
+    assert_null(dashboard_events_undated(&all));
+    json_t *selection = field(0, "jobs");
+    assert_in_range(json_integer_value(json_object_get(selection, "since_ms")), HOUR + 56 * S,
+                    HOUR + 59 * S);
+    assert_in_range(json_integer_value(json_object_get(selection, "until_ms")), HOUR + 94 * S,
+                    HOUR + 97 * S);
+
+    n_jobs = 0; /* they were retried */
+    fail_jobs(HOUR + 5 * MIN, S, 1);
+    date(HOUR + 5 * MIN + S, true);
+    check_event(0, "failures", HOUR + MIN, HOUR + 93 * S);
+    fail_jobs(HOUR + 6 * MIN, S, 20);
+    date(HOUR + 8 * MIN, true);
+    check_event(0, "failures", HOUR + MIN, HOUR + 6 * MIN + 19 * S);
+}
+
+static void rare_failures_are_a_burst_too(void **state)
+{
+    (void)state;
+    n_jobs = 0;
+    fail_jobs(2 * HOUR, S, 1);
+    fail_jobs(20 * HOUR, 5 * MIN, 6);
+    date(20 * HOUR + 26 * MIN, true);
+    check_event(0, "failures", 20 * HOUR, -1);
+}
+
+static void unlisted_failures_stay_in_the_period(void **state)
+{
+    (void)state;
+    n_jobs = 0;
+    fail_jobs(HOUR + MIN, 1, 1000);
+    date(HOUR + 2 * MIN, false);
+    assert_true(json_integer_value(field(0, "start_ms")) <= HOUR);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, reset)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(flaps_merge_and_incidents_do_not),     TEST(times_outside_the_samples_are_marked),
+        TEST(a_pause_is_an_event_of_its_own),       TEST(slow_runs_differ_from_a_flood),
+        TEST(one_tube_cannot_push_others_out),      TEST(many_tubes_cannot_push_others_out),
+        TEST(an_election_differs_from_an_outage),   TEST(a_suspended_dashboard_reports_no_outage),
+        TEST(failures_span_their_bursts),           TEST(rare_failures_are_a_burst_too),
+        TEST(unlisted_failures_stay_in_the_period),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
