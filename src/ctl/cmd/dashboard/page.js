@@ -8,6 +8,7 @@
 //   query()               optional: returns arguments for the overview
 //   load(overview)        optional: requests further data
 //   draw(overview, data)
+//   drawAlone()           optional: loads and draws it while there is no overview
 
 import { action } from "./page_dialogs.js";
 import { $ } from "./page_draw.js";
@@ -17,13 +18,15 @@ import { linkTo, readAddress, selectors } from "./page_links.js";
 import { api, nextRefresh, refresh, view } from "./page_state.js";
 import activityView from "./view_activity.js";
 import attentionView from "./view_attention.js";
+import eventsView from "./view_events.js";
 import failuresView from "./view_failures.js";
 import finishedView from "./view_finished.js";
+import graphsView from "./view_graphs.js";
 import groupsView from "./view_groups.js";
 import headerView, { drawOutage } from "./view_header.js";
 import kindsView from "./view_kinds.js";
 import namespacesView from "./view_namespaces.js";
-import runsView from "./view_runs.js";
+import periodView from "./view_period.js";
 import schedulesView from "./view_schedules.js";
 import totalsView from "./view_totals.js";
 import tubeView from "./view_tube.js";
@@ -31,8 +34,8 @@ import tubesView from "./view_tubes.js";
 import workersView from "./view_workers.js";
 
 const VIEWS = [
-  headerView, attentionView, totalsView, runsView, tubesView, tubeView, groupsView, kindsView, failuresView, finishedView,
-  activityView, workersView, namespacesView, schedulesView,
+  headerView, attentionView, totalsView, graphsView, tubesView, tubeView, groupsView, eventsView, periodView, kindsView,
+  failuresView, finishedView, activityView, workersView, namespacesView, schedulesView,
 ];
 
 const REFRESH_MS = 1000;
@@ -69,6 +72,7 @@ async function keepLoading() {
     } catch (error) {
       drawOutage(error, await api("GET", "outage").catch(() => ({})));
       document.body.classList.add("stale");
+      await Promise.allSettled(shownViews().map((v) => v.drawAlone?.()));
     }
     // One slow answer is a failover; two are a large cluster.
     const factor = view.user.name ? SHARED_REST_FACTOR : REST_FACTOR;

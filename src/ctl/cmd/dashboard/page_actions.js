@@ -3,7 +3,7 @@
 import { agrees } from "./page_dialogs.js";
 import { $, setText } from "./page_draw.js";
 import { api } from "./page_state.js";
-import { OUTSIDE_ADVICE, SYMFONY_ADVICE, count, number, visible } from "./page_text.js";
+import { OUTSIDE_ADVICE, SYMFONY_ADVICE, count, describePeriod, number, visible } from "./page_text.js";
 
 const TUBES_NAMED = 10;
 
@@ -86,11 +86,13 @@ function describeFailures({ dead_letters, retrying }) {
 export async function actOn(name, selection, note = "") {
   const { verbs: [verb, working, done], counter, effect, none } = ACTIONS[name];
   const counted = await countJobs(counter, selection);
-  const skipped = [counted.of_symfony && SYMFONY_ADVICE, counted.from_outside && OUTSIDE_ADVICE].filter(Boolean).join(" ");
+  const unique = `This leaves out ${count(counted.skipped_unique, "job")} with a unique key, which a newer put may have matched.`;
+  const skipped = [counted.of_symfony && SYMFONY_ADVICE, counted.from_outside && OUTSIDE_ADVICE, counted.skipped_unique && unique].filter(Boolean).join(" ");
   if (!counted.count) return `${skipped || none} ${note}`;
   const what = describe(selection, counted);
   const others = counted.tubes.filter((tube) => !Object.hasOwn(counted.owners, tube));
-  const details = [note || (selection.kind && "Only the jobs of the selected kind."), others.length && `The dead letters are in ${listTubes(others)}.`, effect, skipped];
+  const when = describePeriod(selection) && `Only the jobs that last failed ${describePeriod(selection)}.`;
+  const details = [when, note || (selection.kind && "Only the jobs of the selected kind."), others.length && `The dead letters are in ${listTubes(others)}.`, effect, skipped];
   if (await agrees(verb, what + (selection.condition ? "" : describeFailures(counted)), details.filter(Boolean).join("\n\n"))) {
     return runBatches(name, counted, `${working} ${what}`, done);
   }

@@ -1,20 +1,24 @@
 // Draws graphs from the server's history, or from the overviews that this page has loaded.
 
 import { $, setText } from "./page_draw.js";
-import { time } from "./page_text.js";
+import { setReadout } from "./page_readout.js";
+import { time, timeOfDay } from "./page_text.js";
 
-const SAMPLES = 900; // points of the large graph
+const SAMPLES = 900; // points of a large graph
 const SMALL_SAMPLES = 120;
 const HISTORY_MS = 30000; // between two loads of the server's history
 const SAMPLE_MS = 500; // the least time between two points
+const GAP_MS = 15000; // no line joins two samples that are further apart
 
 export const past = {
   samples: [], // {at, total, tubes} of past overviews, the oldest first
   history: null, // the last 24 hours, which only a shared dashboard has
   wantsHistory: true,
+  offset: 0, // makes a Unix time of the server's clock; the browser's clock may differ
 };
 
-export function remember({ total, tubes, chosen, history, read_ms: at }) {
+export function remember({ total, tubes, chosen, history, read_ms: at, wall_offset_ms }) {
+  past.offset = wall_offset_ms;
   if (history) past.history = { ...history, tubes: new Map(Object.entries(history.tubes)), at };
   const lacksTubes = tubes.some((tube) => !past.history?.tubes.has(tube.name));
   past.wantsHistory = !past.history || lacksTubes || Math.abs(at - past.history.at) > HISTORY_MS;
@@ -24,11 +28,31 @@ export function remember({ total, tubes, chosen, history, read_ms: at }) {
   past.samples = [...past.samples, { at, total, tubes: byName }].slice(-SAMPLES);
 }
 
-// Returns [time, value] pairs, from the server's history or from this page's samples.
-export function pointsOf(series, valueOf, most = SMALL_SAMPLES) {
-  if (!past.history || $("range").value === "live") return past.samples.slice(-most).map((sample) => [sample.at, valueOf(sample)]);
-  const values = [...(series ?? []), valueOf(past.samples.at(-1))];
-  return values.map((value, step) => [step * past.history.step_ms, value]);
+function livePoints(valueOf, most) {
+  return past.samples.slice(-most).flatMap((sample, i, all) => {
+    const gap = sample.at - all[i - 1]?.at > GAP_MS ? [[(all[i - 1].at + sample.at) / 2, null, all[i - 1].at, sample.at]] : [];
+    return [...gap, [sample.at, valueOf(sample)]];
+  });
+}
+
+// Returns [time, value] pairs, from this page's samples or from a series of the history that was read `at` that time.
+// A point that represents a period also has its start and its end.
+export function pointsOf(series, valueOf, most = SMALL_SAMPLES, at = past.history?.at) {
+  if (!past.history || $("range").value === "live") return livePoints(valueOf, most);
+  const { step_ms: step, since_ms: since } = past.history;
+  const steps = (series ?? []).map((value, i, { length }) => {
+    const start = (Math.floor(at / step) - (length - 1 - i)) * step;
+    const [from, to] = [Math.min(at, Math.max(start, since)), Math.min(at, start + step)];
+    return [(from + to) / 2, value, from, to];
+  });
+  const now = past.samples.at(-1);
+  return [...steps.slice(0, 1).map(([, ...rest]) => [rest[1], ...rest]), ...steps, [Math.max(now.at, at), valueOf(now)]];
+}
+
+export function describeTime([at, value, from, to]) {
+  const clock = (ms) => timeOfDay(ms + past.offset);
+  if (from === undefined) return clock(at);
+  return `${clock(from).slice(0, -3)} to ${clock(to).slice(11, -3)}${Number.isFinite(value) ? ", peak" : ""}`;
 }
 
 export const periodOf = (points) => time(points.at(-1)[0] - points[0][0]).replace(/ 0\w$/, "");
@@ -48,9 +72,12 @@ export function drawSeries(row, points, length, top) {
   row.querySelector(".area").setAttribute("d", path((run) => `M${run[0][0]},24 ${run.join(" ")}V24`));
 }
 
-export function drawGraph(row, points, format) {
+export function drawGraph(row, points, format, label) {
   const top = topOf(points);
   drawSeries(row, points, points.at(-1)[0] - points[0][0] || 1, top);
+  setReadout(row.querySelector("figure"), label, points, points.at(-1)[0] - points[0][0] || 1, (i) => {
+    return [describeTime(points[i]), Number.isFinite(points[i][1]) ? `${label}: ${format(points[i][1])}` : "No data"];
+  });
   setText(row.querySelector(".top"), top ? format(top) : "");
   row.querySelectorAll(".since").forEach((label) => setText(label, `−${periodOf(points)}`));
 }

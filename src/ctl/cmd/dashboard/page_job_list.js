@@ -4,9 +4,9 @@ import { ACTIONS, actOn } from "./page_actions.js";
 import { action } from "./page_dialogs.js";
 import { $, drawRows, setText } from "./page_draw.js";
 import { openJob } from "./page_job.js";
-import { linkTo, onControl, selectors } from "./page_links.js";
+import { linkTo, onControl, period, selectors } from "./page_links.js";
 import { api, view } from "./page_state.js";
-import { visible } from "./page_text.js";
+import { count, visible } from "./page_text.js";
 
 const JOBS_SHOWN = 25;
 
@@ -15,7 +15,7 @@ export async function findJobs(name, query, most, isWanted) {
   let found = { jobs: [], next: query.from ?? 0 };
   do {
     const part = await api("GET", name, { ...query, from: found.next, partial: 1 });
-    found = { ...part, jobs: found.jobs.concat(part.jobs) };
+    found = { ...part, jobs: found.jobs.concat(part.jobs), undated: (found.undated ?? 0) + (part.skipped_unknown_time ?? 0) };
   } while (found.next && found.jobs.length < most && isWanted());
   return found;
 }
@@ -23,7 +23,7 @@ export async function findJobs(name, query, most, isWanted) {
 export function drawJobs(parent, template, jobs, drawRow) {
   drawRows(parent, template, jobs, (job) => job.id, (row, job) => {
     drawRow(row, job);
-    row.querySelector(".group").href = linkTo(job.tube ?? view.tube, { view: view.name, group: job.group });
+    row.querySelector(".group").href = linkTo(job.tube ?? view.tube, { view: view.name, group: job.group, ...period() });
     row.title = `${job.type ?? ""} ${visible(job.arguments)}`.trim();
     row.className = job.failure?.condition ?? job.state;
     row.onclick = (event) => {
@@ -89,14 +89,14 @@ export class JobList {
     const { grep, group, schedule, kind } = view;
     const scope = [group && `Group ${visible(group)}`, schedule && `Schedule ${schedule}`, kind && "One kind of failure"];
     setText(this.#part("scope"), scope.filter(Boolean).join(", "));
-    this.#part("scope").href = linkTo(view.tube, { view: view.name, grep });
+    this.#part("scope").href = linkTo(view.tube, { view: view.name, grep, ...period() });
     this.turnTo([0]);
     this.draw(null, "Loading…");
   }
 
   load(order = "oldest") {
     const query = { ...this.#selection(), order, from: this.#pages.at(-1) };
-    if (!this.isStill && !view.grep && !view.kind && !view.schedule) return api("GET", this.request, query);
+    if (!this.isStill && !view.grep && !view.kind && !view.schedule && !view.since && !view.until) return api("GET", this.request, query);
     const isWanted = () => view.found === found;
     const found = (view.found ??= findJobs(this.request, query, JOBS_SHOWN, isWanted).catch((error) => {
       view.found = null;
@@ -106,11 +106,12 @@ export class JobList {
   }
 
   draw(page, whenEmpty) {
-    const { jobs = [], next = 0 } = page ?? {};
+    const { jobs = [], next = 0, undated = 0 } = page ?? {};
     drawJobs(this.#part("job-rows"), `${this.prefix}job-row`, jobs, this.drawRow);
     const none = page && view.grep ? `No ${this.noun} contains “${view.grep}”.` : whenEmpty;
     const some = view.grep && !this.isStill ? "Search results do not refresh. Press Enter to search again." : "";
-    setText(this.#part("jobs-note"), jobs.length ? some : none);
+    const skipped = undated ? ` The list omits ${count(undated, "job")} whose time of failure is unknown.` : "";
+    setText(this.#part("jobs-note"), (jobs.length ? some : none) + skipped);
     for (const button of this.#buttons()) {
       Object.assign(button, { hidden: !ACTIONS[button.value].appliesTo(this.#selection()), disabled: !page });
     }

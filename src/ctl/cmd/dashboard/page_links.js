@@ -3,11 +3,14 @@
 import { $ } from "./page_draw.js";
 import { refresh, view } from "./page_state.js";
 
-const CONTROLS = { filter: "", sort: "trouble", state: "any", order: "oldest", "activity-filter": "", "kinds-by": "by_error" };
-const SELECTORS = ["grep", "group", "schedule", "kind"];
+const CONTROLS = { filter: "", sort: "trouble", state: "any", order: "oldest", "activity-filter": "", "event-filter": "", "kinds-by": "by_error" };
+const SELECTORS = ["grep", "group", "schedule", "kind", "since", "until"];
 
 // Returns what selects the jobs of a list, besides its tube.
 export const selectors = () => Object.fromEntries(SELECTORS.map((key) => [key, view[key]]));
+
+export const period = () => ({ since: view.since, until: view.until });
+export const hasPeriod = () => ["failed", "retrying", "finished"].includes(view.name);
 
 let shownHash = ""; // the address that the view belongs to
 
@@ -35,6 +38,7 @@ export function readAddress() {
   shownHash = location.hash;
   Object.assign(view, { name: tab.dataset.view, tube, job: query.get("job") });
   for (const key of SELECTORS) view[key] = query.get(key) ?? "";
+  if (!hasPeriod()) Object.assign(view, { since: "", until: "" });
   for (const [id, fallback] of Object.entries(CONTROLS)) {
     $(id).value = query.get(id) ?? fallback;
     $(id).value ||= fallback; // a list has no such option

@@ -7,14 +7,18 @@ export const view = {
   group: "", // these three also narrow a list of jobs
   schedule: "",
   kind: "", // of failures
+  since: "", // these two select jobs by time, in Unix seconds that are both included
+  until: "",
   changes: 0, // counts the user's actions
   found: null, // the promise of that search's page, which is too costly to load every second
   job: null, // the id of the job that is open
   user: {},
 };
 
-export async function api(method, name, { grep, ...args } = {}) {
+export async function api(method, name, { grep, since, until, ...args } = {}) {
   if (grep) args.search = grep; // addresses keep the older name
+  if (since) args.since_ms = since * 1000;
+  if (until) args.until_ms = until * 1000 + 999;
   const headers = { "X-Coolbeans-Page": "1" };
   const response = await fetch(`${name}?${new URLSearchParams(args)}`, { method, headers }).catch(() => {
     const advice = view.user.name ? "If that lasts, reload the page." : "Start it again and open its new address.";

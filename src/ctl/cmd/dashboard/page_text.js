@@ -37,6 +37,18 @@ export function timeOfDay(ms, withMs = false) {
   return Number.isNaN(local.getTime()) ? "–" : local.toISOString().slice(0, withMs ? 23 : 19).replace("T", " ");
 }
 
+// Omits the second date if it is the first.
+export function timeRange(from, to) {
+  const [first, last] = [from, to].map((ms) => timeOfDay(ms));
+  return `${first} to ${last.replace(first.slice(0, 11), "")}`;
+}
+
+export function describePeriod({ since, until }) {
+  if (since && until) return `from ${timeRange(since * 1000, until * 1000)}`;
+  if (since) return `since ${timeOfDay(since * 1000)}`;
+  return until ? `until ${timeOfDay(until * 1000)}` : "";
+}
+
 // Returns a delayed job's due time, to the minute. The first call fixes it, because a search's result is drawn again and again.
 export function dueTime(job) {
   job.due_ms ??= Date.now() + job.left_ms;
@@ -63,7 +75,7 @@ export function time(ms) {
   return m ? `${m}m ${s % 60}s` : `${s}s`;
 }
 
-function duration(us) {
+export function duration(us) {
   if (!us) return "–";
   if (us < 1e6) return `${number(us / 1000)}ms`;
   return us < 60e6 ? `${number(us / 1e6)}s` : time(us / 1000);

@@ -4,7 +4,7 @@ import { $, fill, setText } from "./page_draw.js";
 import { JobList } from "./page_job_list.js";
 import { linkTo } from "./page_links.js";
 import { view } from "./page_state.js";
-import { CAUSES, count, describeJob, number, time } from "./page_text.js";
+import { CAUSES, count, describeJob, describePeriod, number, time, timeOfDay } from "./page_text.js";
 
 const TITLES = { failed: "Failed jobs", retrying: "Retrying jobs" };
 const WHEN_EMPTY = {
@@ -15,13 +15,15 @@ const WHEN_EMPTY = {
 // A group exists only within its tube, so its list lacks the dead letters that have left.
 function describeEmpty({ chosen }) {
   const letters = view.name === "failed" && view.group ? chosen?.failed_elsewhere : 0;
+  if (!letters && describePeriod(view)) return `No ${view.name} job has its last failure in this period.`;
   if (!letters) return WHEN_EMPTY[view.name];
   return `This list leaves out the tube's ${count(letters, "dead letter")} in other tubes. To find the group's, search all failed jobs for PATH=VALUE.`;
 }
 
 const list = new JobList("failure-", (row, job) => {
   const { attempts, cause, ago_ms, origin } = job.failure;
-  const last = [CAUSES[cause], ago_ms && `${time(ago_ms)} ago`].filter(Boolean).join(", ");
+  const when = job.failed_ms ? timeOfDay(job.failed_ms) : `${time(ago_ms)} ago`; // a list by time does not refresh
+  const last = [CAUSES[cause], ago_ms && when].filter(Boolean).join(", ");
   const next = job.state === "delayed" ? `in ${time(job.left_ms)}` : "";
   fill(row, {
     ...describeJob(job),

@@ -61,7 +61,7 @@ async function searchUnfinished() {
   const query = { ...selectors(), kind: 0, tube: view.tube };
   const mine = (search = { changes: view.changes });
   const isWanted = () => search === mine && view.name === "finished";
-  const searches = [findFailures.bind(null, "failed"), findFailures.bind(null, "retrying"), findOthers];
+  const searches = [findFailures.bind(null, "failed"), findFailures.bind(null, "retrying"), ...(view.since || view.until ? [] : [findOthers])];
   const [jobs, notes] = [new Map(), []]; // a job can change its state between two searches
   setText($("finished-title"), `${isNarrowed() ? "Matching" : "Finished"} jobs${view.tube && ` of ${view.tube}`}`);
   for (const find of isNarrowed() ? searches : []) {
@@ -107,7 +107,7 @@ export default {
   draw({ namespace }, page) {
     if (search.changes !== view.changes) searchUnfinished();
     const hasFailed = page instanceof Error;
-    list.draw(hasFailed ? null : page, hasFailed ? page.message : "No finished jobs.");
+    list.draw(hasFailed ? null : page, hasFailed ? page.message : `No finished jobs${view.since || view.until ? " in this period" : ""}.`);
     setText($("finished-note"), hasFailed ? "" : describeHistory(page, namespace));
   },
 };

@@ -4,7 +4,7 @@ import { actOn } from "./page_actions.js";
 import { action } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { findJobs } from "./page_job_list.js";
-import { linkTo, onControl } from "./page_links.js";
+import { linkTo, onControl, period } from "./page_links.js";
 import { refresh, view } from "./page_state.js";
 import { CAUSES, errorLine, number, shortType, visible } from "./page_text.js";
 
@@ -49,7 +49,7 @@ function drawKind(row, kind) {
   const isByGroup = $("kinds-by").value === "by_group";
   const name = isByGroup ? visible(kind.group) || "No group" : shortType(kind) || cause;
   const error = !isByGroup && kind.type ? cause : "";
-  const link = linkTo(view.tube, { view: view.name, kind: kind.kind });
+  const link = linkTo(view.tube, { view: view.name, kind: kind.kind, ...period() });
   fill(row, { jobs: number(kind.jobs), name, error, tube: kind.owner });
   row.firstElementChild.className = view.name;
   row.title = `${name} ${error}`;
@@ -88,8 +88,9 @@ export default {
   isShown: () => view.name === "failed" || view.name === "retrying",
   enter() {
     // A click on a kind changes the address, but not the counts.
-    if (selection.tube !== view.tube || selection.condition !== view.name || !view.kind) counted = null;
-    selection = { tube: view.tube, condition: view.name };
+    const wanted = { tube: view.tube, condition: view.name, ...period() };
+    if (JSON.stringify(wanted) !== JSON.stringify(selection) || !view.kind) counted = null;
+    selection = wanted;
     draw();
   },
   draw({ tracks_failures }) {

@@ -24,7 +24,7 @@ export default {
       fill(row, { label, value: format(total[key]) });
       row.className = key;
       if (tab) row.querySelector("a").href = linkTo("", { view: tab });
-      drawGraph(row, pointsOf(past.history?.total[key], (sample) => sample.total[key]), format);
+      drawGraph(row, pointsOf(past.history?.total[key], (sample) => sample.total[key]), format, label);
     });
   },
 };

@@ -33,7 +33,7 @@ function drawTubes({ tubes, matches }) {
       event.preventDefault(); // the link may be older than the controls
       location.hash = linkTo(tube.name);
     };
-    drawGraph(row, pointsOf(past.history?.tubes.get(tube.name), (sample) => sample.tubes.get(tube.name)?.ready), number);
+    drawGraph(row, pointsOf(past.history?.tubes.get(tube.name), (sample) => sample.tubes.get(tube.name)?.ready), number, "Ready");
   });
   setText($("trend"), `Ready, last ${periodOf(pointsOf(past.history?.total.due, () => 0))}`);
   setText($("tubes-note"), describeMatches({ tubes, matches }));
