@@ -16,6 +16,7 @@
 #define ELECTION_MS 10000           /* a shorter time without a leader is part of a leader change */
 #define LEAD_MAX_MS (5 * MINUTE_MS) /* limits how far a wait moves an event's start back */
 #define SLOW_FACTOR 5               /* runs that take this many times as long are mentioned */
+#define FILTER_SIZE 4096
 
 #define FAILURE_SYMPTOMS (1U << SYMPTOM_FAILING | 1U << SYMPTOM_FAILED)
 
@@ -124,6 +125,11 @@ static bool make_way(struct dashboard_events *all, uint64_t share)
     return true;
 }
 
+static uint64_t hash_of(enum dashboard_event_kind kind, struct cb_span name)
+{
+    return cb_hash_seeded(name.ptr, name.len, cb_hash_u64(kind + 1U));
+}
+
 /* Returns the open event of that kind and tube, which it begins or resumes if necessary. Only a
  * tube's can be NULL. */
 static struct dashboard_event *open_event(struct dashboard_events *all,
@@ -131,9 +137,7 @@ static struct dashboard_event *open_event(struct dashboard_events *all,
                                           struct cb_span tube,
                                           int64_t start_ms)
 {
-    const struct cb_span ns = cb_namespace_of(tube);
-    uint64_t key = cb_hash_seeded(tube.ptr, tube.len, cb_hash_u64(kind + 1U));
-    uint64_t share = cb_hash_seeded(ns.ptr, ns.len, cb_hash_u64(kind + 1U));
+    uint64_t key = hash_of(kind, tube), share = hash_of(kind, cb_namespace_of(tube));
     struct dashboard_event *found = pool_latest(all->open, all->n_open, key);
     if (found != NULL || (kind < DASHBOARD_OUTAGE && !make_way(all, share))) {
         return found;
@@ -306,16 +310,29 @@ static void note_run_time(struct dashboard_event *e, const struct wire_tube_row 
     }
 }
 
-/* Returns false if the tube gets no event. */
-static bool note_tube(struct dashboard_events *all,
-                      int64_t now_ms,
+/* In an overflow, it spares most tubes the search of the open events. */
+struct sample {
+    int64_t now_ms;
+    uint64_t unlisted, refused_share;
+    bool may_be_open[FILTER_SIZE]; /* by key */
+};
+
+static void note_tube(struct dashboard_events *all,
+                      struct sample *s,
                       const struct wire_tube_row *t,
                       enum dashboard_event_kind kind,
                       unsigned symptoms)
 {
-    struct dashboard_event *e = open_event(all, kind, t->name, now_ms - lead_ms(t, symptoms));
+    int64_t now_ms = s->now_ms;
+    uint64_t share = hash_of(kind, cb_namespace_of(t->name));
+    struct dashboard_event *e = NULL;
+    if (share != s->refused_share || s->may_be_open[hash_of(kind, t->name) % FILTER_SIZE]) {
+        e = open_event(all, kind, t->name, now_ms - lead_ms(t, symptoms));
+    }
     if (e == NULL) {
-        return false;
+        s->refused_share = share;
+        s->unlisted++;
+        return;
     }
     if (e->text[0] == '\0') {
         e->is_start_unseen =
@@ -331,7 +348,6 @@ static bool note_tube(struct dashboard_events *all,
         severity = t->ready + diagnosis_backlog_age_ms(t);
     }
     explain(e, t, symptoms, severity);
-    return true;
 }
 
 static void note_overflow(struct dashboard_events *all, int64_t now_ms, uint64_t n)
@@ -349,21 +365,24 @@ void dashboard_events_sample(struct dashboard_events *all,
                              const struct wire_tube_row *tubes,
                              size_t n)
 {
-    uint64_t unlisted = 0;
+    struct sample s = {.now_ms = now_ms};
+    for (size_t i = 0; i < all->n_open; i++) {
+        s.may_be_open[all->open[i].key % FILTER_SIZE] = true;
+    }
     for (const struct wire_tube_row *t = tubes; t < tubes + n; t++) {
         unsigned symptoms = diagnose(t).symptoms;
         if ((symptoms & ~FAILURE_SYMPTOMS) != 0) {
-            unlisted += !note_tube(all, now_ms, t, DASHBOARD_TROUBLE, symptoms & ~FAILURE_SYMPTOMS);
+            note_tube(all, &s, t, DASHBOARD_TROUBLE, symptoms & ~FAILURE_SYMPTOMS);
         }
         if ((symptoms & FAILURE_SYMPTOMS) != 0) {
-            unlisted += !note_tube(all, now_ms, t, DASHBOARD_FAILURES, symptoms & FAILURE_SYMPTOMS);
+            note_tube(all, &s, t, DASHBOARD_FAILURES, symptoms & FAILURE_SYMPTOMS);
         }
         if (t->pause_left_ms > 0) {
-            unlisted += !note_tube(all, now_ms, t, DASHBOARD_PAUSE, 0);
+            note_tube(all, &s, t, DASHBOARD_PAUSE, 0);
         }
     }
-    if (unlisted > 0) {
-        note_overflow(all, now_ms, unlisted);
+    if (s.unlisted > 0) {
+        note_overflow(all, now_ms, s.unlisted);
     }
     bool follows_gap = now_ms - all->sampled_ms > SAMPLE_GAP_MS;
     for (size_t i = all->n_open; i-- > 0;) {
@@ -374,7 +393,7 @@ void dashboard_events_sample(struct dashboard_events *all,
         }
     }
     all->has_sampled = true;
-    all->has_overflowed = unlisted > 0;
+    all->has_overflowed = s.unlisted > 0;
     all->sampled_ms = now_ms;
 }
 

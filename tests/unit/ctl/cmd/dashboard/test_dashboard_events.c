@@ -181,6 +181,24 @@ static void many_tubes_cannot_push_others_out(void **state)
     cb_free(tubes);
 }
 
+static void an_open_event_survives_an_overflow(void **state)
+{
+    (void)state;
+    enum { N = 2 * DASHBOARD_OPEN_MAX };
+    static struct wire_tube_row tubes[N + 1];
+    static char names[N][8];
+    for (int i = 0; i < N; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "t%d", i);
+        tubes[i] = full(names[i]);
+    }
+    tubes[N] = full("z");
+    sample(0, tubes[N]);
+    dashboard_events_sample(&all, 30 * S, tubes, N + 1);
+    assert_int_equal(list("z"), 2);
+    check_event(0, "overflow", 30 * S, -1);
+    check_event(1, "trouble", 0, -1);
+}
+
 /* ---- the cluster ---- */
 
 static void an_election_differs_from_an_outage(void **state)
@@ -301,7 +319,7 @@ int main(void)
         TEST(one_tube_cannot_push_others_out),      TEST(many_tubes_cannot_push_others_out),
         TEST(an_election_differs_from_an_outage),   TEST(a_suspended_dashboard_reports_no_outage),
         TEST(failures_span_their_bursts),           TEST(rare_failures_are_a_burst_too),
-        TEST(unlisted_failures_stay_in_the_period),
+        TEST(unlisted_failures_stay_in_the_period), TEST(an_open_event_survives_an_overflow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
