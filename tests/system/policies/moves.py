@@ -70,9 +70,6 @@ def a_selection_prompts_and_skips(options):
         check_due(client, jobs[5], 5 * HOUR)
         tool("move", "slow", "--delay=0", "--yes")
         equal(client.stats_tube("slow")["current-jobs-ready"], 3, "the ready jobs")
-        for moved in 3, 0:  # the first run ends the tube
-            equal(tool.json("move", "slow", "--to=slower"), {"moved": moved}, "the result")
-        tool("move", "slow", "--to=unknown", code=1)
         tool.refuses("redrive --to", "move", "default", "--state=buried", "--to=slow", code=2)
         for words in ["--help"], ["default", "--to=slow", "--since=1h"], ["default", "--to=slow", "--older-than=1h"]:
             check("--failed" not in tool("move", *words, code=(0, 2)).output, f"{words} offers --failed")

@@ -14,7 +14,6 @@ struct run {
     struct jobs_move move;
     struct ctl_policies policies;
     struct cb_buf caveats;
-    struct ctl_tubes from, to;
 };
 
 static void run_fini(void *data)
@@ -22,8 +21,6 @@ static void run_fini(void *data)
     struct run *r = data;
     ctl_policies_fini(&r->policies);
     cb_buf_fini(&r->caveats);
-    ctl_tubes_fini(&r->from);
-    ctl_tubes_fini(&r->to);
 }
 
 static bool read_values(const struct move_options *o, struct jobs_move *m, struct cb_buf *error)
@@ -74,15 +71,8 @@ static enum cli_exit move_selected(struct cli *cli, struct run *r, const struct 
         return CLI_FAILED;
     }
     if (o->to != NULL) {
-        if (!ctl_policies_read(q->leader, &r->policies) || !ctl_queue_tubes(q, s->tube, &r->from) ||
-            !ctl_queue_tubes(q, o->to, &r->to)) {
+        if (!ctl_policies_read(q->leader, &r->policies)) {
             return CLI_FAILED;
-        }
-        /* A tube ends with its last job, so this is what a second run finds. */
-        if (r->from.n == 0 && r->to.n > 0) {
-            fprintf(stderr, "warning: " CTL_NO_TUBE "\n", s->tube);
-            selection_print_count(cli, CB_OP_JOB_MOVE, 0);
-            return CLI_DONE;
         }
         jobs_move_compare_tubes(&r->caveats, &r->policies, s->tube, o->to);
     }
