@@ -26,6 +26,11 @@ static uint64_t ended_jobs(const struct jsm_counts *c)
     return c->of[JSM_FINISHED] + c->of[JSM_FAILED] + c->of[JSM_EXPIRED];
 }
 
+static uint64_t unhandled(const struct jsm_counts *c)
+{
+    return cb_excess(c->of[JSM_FAILED], c->of[JSM_HANDLED]);
+}
+
 static void add_counts(struct jsm_counts *sum, const struct jsm_counts *c)
 {
     for (size_t i = 0; i < JSM_JOB_OUTCOME_END; i++) {
@@ -94,11 +99,12 @@ static bool first_runs_fail(const struct jsm_outcomes *o)
     return n >= JSM_MANY_JOBS && n > latest.of[JSM_FINISHED];
 }
 
-/* `n` of `latest` jobs have failed for good. */
+/* `n` of `latest` jobs have failed for good. Workers also bury jobs and delete them soon, so the
+ * measure is what the earlier windows kept at a time. */
 static bool is_unusual(const struct jsm_outcomes *o, uint64_t n, uint64_t latest)
 {
     uint64_t known = ended_jobs(&o->earlier) + ASSUMED_JOBS;
-    uint64_t failed = o->earlier.of[JSM_FAILED] + 1;
+    uint64_t failed = o->earlier.of[JSM_KEPT] + 1;
     if (n < UNUSUAL_PLUS) {
         return false;
     }
@@ -115,34 +121,52 @@ static void judge_final_failure(struct jsm_outcomes *o, uint32_t now_s)
 {
     const struct jsm_counts latest = latest_of(o);
     struct jsm_surge *s = &o->surge;
-    uint64_t n = cb_excess(latest.of[JSM_FAILED], latest.of[JSM_HANDLED]);
-    bool goes_on = is_current(s, now_s);
-    s->kept += goes_on;
+    uint64_t n = unhandled(&latest);
+    uint64_t *kept = &o->current.counts.of[JSM_KEPT];
+    *kept = cb_max(*kept, unhandled(&o->current.counts));
+    s->later++;
     if (!is_unusual(o, n, ended_jobs(&latest))) {
         return;
     }
-    if (!goes_on) {
+    if (is_current(s, now_s)) {
+        s->kept += s->later;
+    } else {
         s->kept = n;
         s->first_s = o->previous.since_s;
     }
+    s->later = 0;
     s->last_s = o->unusual_s = now_s;
 }
 
 /* ---- events ---- */
 
-void jsm_outcomes_count(struct jsm_outcomes *o, enum jsm_job_outcome outcome, uint32_t now_s)
+static void advance(struct jsm_outcomes *o, uint32_t now_s)
 {
-    CB_ASSERT(outcome != JSM_HANDLED);
     if (!o->has_begun) {
         o->has_begun = true;
         o->previous.since_s = o->current.since_s = o->halved_s = now_s;
     } else if (is_complete(&o->current, now_s)) {
         close_window(o, now_s);
     }
+}
+
+void jsm_outcomes_count(struct jsm_outcomes *o, enum jsm_job_outcome outcome, uint32_t now_s)
+{
+    CB_ASSERT(outcome != JSM_HANDLED && outcome != JSM_KEPT && outcome != JSM_FAILED);
+    advance(o, now_s);
     o->current.counts.of[outcome]++;
-    if (outcome == JSM_FAILED) {
-        judge_final_failure(o, now_s);
-    }
+}
+
+/* The periods reach back to the failure, so that handling the job takes it out of them. */
+void jsm_outcomes_count_failure(struct jsm_outcomes *o, uint32_t failed_s, uint32_t now_s)
+{
+    CB_ASSERT(failed_s <= now_s);
+    advance(o, now_s);
+    o->current.since_s = (uint32_t)cb_min(o->current.since_s, failed_s);
+    o->previous.since_s = (uint32_t)cb_min(o->previous.since_s, failed_s);
+    o->surge.first_s = (uint32_t)cb_min(o->surge.first_s, failed_s);
+    o->current.counts.of[JSM_FAILED]++;
+    judge_final_failure(o, now_s);
 }
 
 bool jsm_outcomes_run_fails(struct jsm_outcomes *o, uint32_t now_s)
@@ -161,7 +185,9 @@ void jsm_outcomes_failure_is_handled(struct jsm_outcomes *o, uint32_t failed_s)
     if (failed_s >= o->previous.since_s) {
         (failed_s >= o->current.since_s ? &o->current : &o->previous)->counts.of[JSM_HANDLED]++;
     }
-    if (failed_s >= s->first_s) {
+    if (failed_s > s->last_s) {
+        s->later -= s->later > 0;
+    } else if (failed_s >= s->first_s) {
         s->kept -= s->kept > 0;
     }
 }
@@ -175,7 +201,7 @@ struct jsm_outcomes_view jsm_outcomes_view(const struct jsm_outcomes *o, uint32_
         v.finished = (uint32_t)cb_min(latest.of[JSM_FINISHED], UINT32_MAX);
     }
     if (is_current(&o->surge, now_s)) {
-        v.unusual_failures = (uint32_t)cb_min(o->surge.kept, UINT32_MAX);
+        v.unusual_failures = (uint32_t)cb_min(o->surge.kept + o->surge.later, UINT32_MAX);
         v.unusual_s = now_s - o->surge.first_s;
     }
     return v;

@@ -185,7 +185,8 @@ static void bury_at_once(struct jsm_script *s, const char *command)
                        id + 1, id);
         jsm_script_run(s, line);
     }
-    EXPECT(s, 600, NONE, NONE);
+    jsm_script_run(s, "+600; tick");
+    EXPECT(s, 0, NONE, NONE);
     for (unsigned id = 1; id <= 8; id++) {
         char line[200];
         (void)snprintf(line, sizeof(line), "c%u> %s", id + 1, command);
@@ -203,6 +204,53 @@ static void a_bury_without_an_error_fails_once_its_worker_moves_on(CB_UNUSED voi
         assert_int_equal(page.tubes->progress.unusual_failures, 8);
         jsm_script_destroy(s);
     }
+}
+
+static void a_failure_that_was_counted_late_can_be_handled(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    bury_at_once(s, "close");
+    EXPECT(s, 0, FAILED, FAILED);
+    assert_true(page.tubes->progress.unusual_ms >= 600000);
+    for (unsigned id = 1; id <= 8; id++) {
+        char line[60];
+        (void)snprintf(line, sizeof(line), "c1> delete %u", id);
+        jsm_script_run(s, line);
+    }
+    EXPECT(s, 0, NONE, NONE);
+    jsm_script_destroy(s);
+}
+
+/* One connection buries each job, and a thread deletes it after `running` further ones. */
+static void a_pool_of_threads_warns_only_if_its_jobs_stay(CB_UNUSED void **unused)
+{
+    for (unsigned running = 1; running <= 9; running *= 3) {
+        struct jsm_script *s = start(NULL, 0);
+        for (unsigned id = 1; id <= 700; id++) {
+            run_job(s, "bury", "0");
+            if (id > running && (id <= 500 || id % 2 != 0)) {
+                handle(s, "delete", id - running, id - running);
+            }
+            if (id > 60 && id <= 500) {
+                assert_int_equal(diagnose(row_after(s, 0)).alarm, ALARM_NONE);
+            }
+        }
+        EXPECT(s, 0, FAILED, FAILED);
+        jsm_script_destroy(s);
+    }
+}
+
+static void failures_that_are_cleared_each_minute_stay_usual(CB_UNUSED void **unused)
+{
+    struct jsm_script *s = start(NULL, 0);
+    for (unsigned last = 60; last <= 1200; last += 60) {
+        run_jobs(s, 60, 5, "bury", "0");
+        assert_int_equal(diagnose(row_after(s, 0)).alarm, ALARM_NONE);
+        for (unsigned id = last - 55; id <= last; id += 5) {
+            handle(s, "delete", id, id);
+        }
+    }
+    jsm_script_destroy(s);
 }
 
 static void jobs_that_are_buried_for_their_run_hide_no_failures(CB_UNUSED void **unused)
@@ -426,6 +474,9 @@ int main(void)
         cmocka_unit_test(the_failure_of_nearly_all_jobs_is_never_usual),
         cmocka_unit_test(the_count_includes_each_failure_while_the_warning_lasts),
         cmocka_unit_test(a_bury_without_an_error_fails_once_its_worker_moves_on),
+        cmocka_unit_test(a_failure_that_was_counted_late_can_be_handled),
+        cmocka_unit_test(a_pool_of_threads_warns_only_if_its_jobs_stay),
+        cmocka_unit_test(failures_that_are_cleared_each_minute_stay_usual),
         cmocka_unit_test(jobs_that_are_buried_for_their_run_hide_no_failures),
         cmocka_unit_test(releases_under_backoff_are_no_loop),
         cmocka_unit_test(max_wait_replaces_the_guesses),
