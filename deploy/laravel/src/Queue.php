@@ -10,6 +10,7 @@ use DateTimeInterface;
 use Illuminate\Contracts\Queue\QueueableEntity;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\BeanstalkdQueue;
+use InvalidArgumentException;
 use LogicException;
 use ReflectionMethod;
 use RuntimeException;
@@ -77,8 +78,12 @@ final class Queue extends BeanstalkdQueue
         DateTimeInterface|DateInterval|int|null $delay = null,
         ?int $priority = null,
     ): bool {
+        // PHP would read the leading digits of a UUID as the id of another job.
+        if (preg_match('/^\d+$/D', (string) $id) !== 1) {
+            throw new InvalidArgumentException('A move needs the number that later() or push() has returned.');
+        }
         $seconds = $delay === null ? '-' : max(0, (int) $this->secondsUntil($delay));
-        $reply = $this->client->request(sprintf('coolbeans-move %d %s %s', $id, $priority ?? '-', $seconds));
+        $reply = $this->client->request(sprintf('coolbeans-move %s %s %s', $id, $priority ?? '-', $seconds));
         if (in_array($reply->word, ['INTERNAL_ERROR', 'UNKNOWN_COMMAND'], true)) {
             throw new RuntimeException("{$reply->refusal()->getMessage()} A move needs 0.9.0 on all servers.");
         }

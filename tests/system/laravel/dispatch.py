@@ -61,6 +61,7 @@ def a_moved_job_keeps_its_one_try(options):
         shown = app.tool.json("show", job)
         check(shown["priority"] == 3 and 3_500_000 < shown["left_ms"] <= 3_600_000, f"the moved job is {shown}")
         app.php(f"Queue::move({job}, priority: -1)", fails=True)
+        app.php(f"Queue::move('{job}f0c9a2b-06bc', 0)", fails=True)
         app.php(f"Queue::move('{job}', now()->subHour())")
         equal(app.work("--tries=1"), ["run a"], "the runs")
         equal(app.php(f"echo Queue::size(), (int) Queue::move({job}, 5)"), "00", "the size, and a move after the run")
