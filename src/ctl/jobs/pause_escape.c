@@ -69,19 +69,14 @@ bool pause_escape_add(struct pause_escape *e,
     if (e->tubes == NULL) {
         e->tubes = json_object();
     }
-    const json_t *here = read_pauses(e, q, from);
-    const json_t *there = here != NULL ? read_pauses(e, q, cb_span_str(to)) : NULL;
-    if (there == NULL) {
+    const json_t *pauses = read_pauses(e, q, from);
+    if (pauses == NULL) {
         return false;
     }
-    enum pause before = pause_of(here, group), after = pause_of(there, group);
-    if (after == PAUSE_NONE) {
-        e->of_tube += before == PAUSE_OF_TUBE;
-        e->of_group += before == PAUSE_OF_GROUP;
-        e->unsure += before == PAUSE_UNKNOWN;
-    } else if (after == PAUSE_UNKNOWN) {
-        e->unsure += before != PAUSE_NONE;
-    }
+    enum pause pause = pause_of(pauses, group);
+    e->of_tube += pause == PAUSE_OF_TUBE;
+    e->of_group += pause == PAUSE_OF_GROUP;
+    e->unsure += pause == PAUSE_UNKNOWN;
     return true;
 }
 
@@ -98,7 +93,7 @@ void pause_escape_print(struct cb_buf *out,
                  {e->unsure, "may leave a pause (too many groups are paused to tell)"}};
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         if (lines[i].n > 0) {
-            cb_buf_printf(out, "%s%" PRIu64 " job%s %s, and can then run in %s.\n", prefix,
+            cb_buf_printf(out, "%s%" PRIu64 " job%s %s. That pause does not apply in %s.\n", prefix,
                           lines[i].n, ctl_text_plural(lines[i].n), lines[i].what, to);
         }
     }

@@ -18,7 +18,8 @@ struct pause_escape {
     json_t *tubes;
 };
 
-/* Counts the job if its tube or its group is paused in `from`, and neither is in `to`. */
+/* Counts the job if its tube or its group is paused in `from`. A pause in `to` makes no
+ * difference, because it may end sooner. */
 CB_MUST_USE bool pause_escape_add(struct pause_escape *e,
                                   struct ctl_queue *q,
                                   struct cb_span from,

@@ -123,8 +123,8 @@ def no_job_leaves_a_pause_unnoticed(options):
         for words, warns in (["--id", unpaused], False), (["--id", buried], True), (["dead"], True):
             done = tool("redrive", *words, "--to=new", "--json")
             equal([json.loads(done.stdout), "warning" in done.stderr], [{"redriven": 1}, warns], f"redrive {words}")
-        tool("pause", "new", "1h", "--group=a")
-        equal(tool.json("move", "old", "--to=new"), {"moved": 1}, "a move into the same pause")
+        tool("pause", "new", "1m", "--group=a")
+        check_prompts(held)
         equal(tool.json("move", stopped, "--to=new", "--yes"), {"moved": 1}, "a confirmed move")
 
         crowd = [put("crowded", f"g{n}") for n in range(7 * 16)]  # more than the leader lists
