@@ -53,6 +53,15 @@ static bool must_yield(const struct engine_client *c)
            session_pipeline_capacity(e->session) <= e->kept_capacity;
 }
 
+bool client_finds_capacity(struct engine_client *c)
+{
+    bool has_room = session_has_room(c->engine->session);
+    if (!has_room && !cb_list_is_linked(&c->blocked)) {
+        cb_list_push_back(&c->engine->blocked, &c->blocked);
+    }
+    return has_room;
+}
+
 static bool can_take(struct engine_client *c)
 {
     struct engine *e = c->engine;
@@ -63,17 +72,14 @@ static bool can_take(struct engine_client *c)
     /* A reserve that has lost its job is sent again, also after the end of the client's input. */
     bool is_active = c->state == CLIENT_OPEN || c->n_in[SLOT_DEFERRED] > 0;
     if (!is_active || has_to_wait || is_held_up || c->ahead.left > 0 ||
-        c->n_slots >= CB_CLIENT_PIPELINE_MAX) {
+        c->n_slots >= CB_CLIENT_PIPELINE_MAX || !client_finds_capacity(c)) {
         return false;
     }
-    bool has_room = session_has_room(e->session);
-    if (has_room && !must_yield(c)) {
-        return true;
+    bool yields = must_yield(c);
+    if (yields && !cb_list_is_linked(&c->yielding)) {
+        cb_list_push_back(&e->yielding, &c->yielding);
     }
-    if (!cb_list_is_linked(&c->blocked)) {
-        cb_list_push_back(has_room ? &e->yielding : &e->blocked, &c->blocked);
-    }
-    return false;
+    return !yields;
 }
 
 static void
@@ -216,6 +222,7 @@ static void end(struct engine_client *c, bool reports, bool is_flushed)
     slot_drop_all(c);
     replies_clear(&c->replies);
     cb_list_remove(&c->blocked);
+    cb_list_remove(&c->yielding);
     cb_buf_fini(&c->in);
 }
 
@@ -307,6 +314,7 @@ struct engine_client *client_create(struct engine *e, void *user)
     e->n_clients++;
     cb_list_init(&c->waiting);
     cb_list_init(&c->blocked);
+    cb_list_init(&c->yielding);
     cb_list_init(&c->slots);
     cb_list_init(&c->jobs.list);
     replies_init(&c->replies, e->delivery, &c->conn, user);

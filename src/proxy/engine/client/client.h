@@ -108,7 +108,8 @@ struct engine_client {
     enum client_state state;
     struct cb_list waiting; /* in the list of those that are ENTERING, or LINGERING */
     uint64_t waits_until_ns;
-    struct cb_list blocked; /* in engine.blocked or engine.yielding */
+    struct cb_list blocked;  /* in engine.blocked */
+    struct cb_list yielding; /* in engine.yielding; a client can be in both lists */
     bool has_eof;
     bool is_half_closed; /* a request has ended its waits */
     bool is_paused;      /* the socket's owner was asked not to read */
@@ -222,6 +223,8 @@ struct engine_client *client_create(struct engine *e, void *user);
 void client_set_state(struct engine_client *c, enum client_state next);
 /* Takes no further command. */
 void client_finish(struct engine_client *c);
+/* Returns true if the session has capacity. Otherwise the client joins the queue for it. */
+bool client_finds_capacity(struct engine_client *c);
 /* Takes the commands that can be taken now, and closes the client if it is done. */
 void client_run(struct engine_client *c);
 /* Closes it at once. Without `reports`, the session has lapsed and the cluster is not informed. */
@@ -387,6 +390,8 @@ void scope_count(const struct engine_client *c, enum bs_op op);
 void scope_set(struct engine_client *c, const struct bs_scope *scope);
 /* Stops counting the client for max-clients. */
 void scope_unlimit(struct engine_client *c);
+/* Opens a client that is ENTERING, if the session allows that now. Returns true if it did. */
+bool scope_try_enter(struct engine_client *c);
 /* Lets entering clients in, or closes them. */
 void scope_tick(struct engine *e);
 

@@ -107,9 +107,10 @@ void scope_set(struct engine_client *c, const struct bs_scope *scope)
     c->scope.put_rate = scope->put_rate;
 }
 
-static bool may_enter(const struct engine *e)
+static bool may_enter(struct engine_client *c)
 {
-    return session_may_request(e->session, CB_OP_NAMESPACE_OPEN) && session_has_room(e->session);
+    return session_may_request(c->engine->session, CB_OP_NAMESPACE_OPEN) &&
+           client_finds_capacity(c);
 }
 
 /* The cluster puts a new connection into its own `default`, so this precedes the first command. */
@@ -148,11 +149,21 @@ void engine_client_confine(struct engine_client *c, const struct bs_scope *scope
     CB_ASSERT(scope->name[0] != '\0');
     scope_set(c, scope);
     engine_client_limit(c, scope);
-    if (may_enter(c->engine)) {
+    if (may_enter(c)) {
         enter(c);
     } else {
         client_set_state(c, CLIENT_ENTERING);
     }
+}
+
+bool scope_try_enter(struct engine_client *c)
+{
+    bool enters = c->state == CLIENT_ENTERING && may_enter(c);
+    if (enters) {
+        client_set_state(c, CLIENT_OPEN);
+        enter(c);
+    }
+    return enters;
 }
 
 /* A producer that has given up must not have its put run much later (client_abandoned.c). While its
@@ -163,9 +174,7 @@ void scope_tick(struct engine *e)
     {
         struct engine_client *c = CB_CONTAINER(it, struct engine_client, waiting);
         bool is_attached = session_is_attached(e->session);
-        if (may_enter(e)) {
-            client_set_state(c, CLIENT_OPEN);
-            enter(c);
+        if (scope_try_enter(c)) {
             client_run(c);
         } else if (e->env.now_ns < c->waits_until_ns) {
             return;

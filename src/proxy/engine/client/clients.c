@@ -106,14 +106,16 @@ void clients_unblock(struct engine *e)
     struct cb_list *first;
     while ((first = cb_list_first(&e->blocked)) != NULL && session_has_room(e->session)) {
         cb_list_remove(first);
-        client_run(CB_CONTAINER(first, struct engine_client, blocked));
+        struct engine_client *c = CB_CONTAINER(first, struct engine_client, blocked);
+        (void)scope_try_enter(c);
+        client_run(c);
     }
     const uint64_t turn_bytes = 32 * CB_KIB;
     while ((first = cb_list_first(&e->yielding)) != NULL &&
            session_pipeline_capacity(e->session) > 0) {
         e->kept_capacity = cb_excess(session_pipeline_capacity(e->session), turn_bytes);
         cb_list_remove(first);
-        client_run(CB_CONTAINER(first, struct engine_client, blocked));
+        client_run(CB_CONTAINER(first, struct engine_client, yielding));
     }
     e->kept_capacity = 0;
 }

@@ -1,5 +1,6 @@
 /* Proves that a proxy sends only the requests that the leader has memory for, and that it keeps its
- * session while it waits. Clients that pipeline yield to the others, and take turns. */
+ * session while it waits. Clients that pipeline yield to the others, and take turns. A full
+ * session serves its clients in the order of their arrival. */
 #include "unit/proxy/engine/engine_rig.h"
 
 #include <stdio.h>
@@ -168,6 +169,68 @@ static void an_outage_ends_the_yielding(void **state)
     assert_true(r.clients[0].reading);
 }
 
+enum { SESSION_MIB = CB_PROXY_IN_FLIGHT_BYTES_MAX / CB_MIB };
+
+/* Connects `n` producers from client `first` on. Each sends one put of 1 MiB. */
+static void put_large(int first, int n)
+{
+    static char put[2 * CB_MIB];
+    (void)snprintf(put, sizeof(put), "put 0 0 60 %d\r\n%0*d\r\n", (int)CB_MIB, (int)CB_MIB, 0);
+    engine_set_job_size_max(r.engine, CB_MIB);
+    for (int client = first; client < first + n; client++) {
+        rig_connect(&r, client);
+        rig_write(&r, client, put);
+    }
+}
+
+/* The session is full. Checks that `conn` is served after `conn_before` and before `conn_after`,
+ * while the cluster applies one request at a time. */
+static void check_order(uint64_t applied, unsigned conn_before, unsigned conn, unsigned conn_after)
+{
+    unsigned sent[RIG_CLIENTS_MAX + 1] = {0};
+    (void)send_all(sent);
+    while (sent[conn] == 0) {
+        assert_int_equal(sent[conn_after], 0);
+        rig_deliver(&r, r.last_seq, ++applied);
+        (void)send_all(sent);
+    }
+    assert_true(sent[conn_before] > 0);
+}
+
+static void a_client_that_has_yielded_gets_its_turn_in_a_full_session(void **state)
+{
+    (void)state;
+    unsigned sent[RIG_CLIENTS_MAX + 1] = {0};
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_connect(&r, 0);
+    put_large(1, SESSION_MIB - 1);
+    rig_write(&r, 0, "put 0 0 60 5\r\nhello\r\n");
+    uint64_t request = send_all(sent);
+    put_large(SESSION_MIB, SESSION_MIB + 2);
+    (void)send_all(sent);
+    rig_result(&r, 1, request, 1, WIRE_INSERTED);
+    rig_deliver(&r, r.last_seq, request);
+    rig_got(&r, 0, "INSERTED 77\r\n");
+    rig_write(&r, 0, "put 0 0 60 5\r\nhello\r\n");
+    put_large(2 * SESSION_MIB + 2, 3);
+    check_order(request, 2 * SESSION_MIB + 2, 1, 2 * SESSION_MIB + 4);
+}
+
+static void a_client_enters_its_namespace_in_turn_in_a_full_session(void **state)
+{
+    (void)state;
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    r.reply.has_levels = true;
+    r.reply.levels = (struct wire_levels){.cluster = 6}; /* it has namespaces */
+    rig_deliver(&r, r.last_seq, 0);
+    put_large(0, SESSION_MIB + 2);
+    rig_connect(&r, SESSION_MIB + 2);
+    engine_client_confine(r.clients[SESSION_MIB + 2].engine_client,
+                          &(struct bs_scope){.name = "shop"});
+    put_large(SESSION_MIB + 3, 3);
+    check_order(0, SESSION_MIB + 2, SESSION_MIB + 3, SESSION_MIB + 5);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -180,6 +243,10 @@ int main(void)
         TEST(an_older_leader_sets_no_limit),
         cmocka_unit_test_teardown(pipelines_yield_and_take_turns, teardown),
         cmocka_unit_test_teardown(an_outage_ends_the_yielding, teardown),
+        cmocka_unit_test_teardown(a_client_that_has_yielded_gets_its_turn_in_a_full_session,
+                                  teardown),
+        cmocka_unit_test_teardown(a_client_enters_its_namespace_in_turn_in_a_full_session,
+                                  teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
