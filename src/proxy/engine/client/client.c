@@ -62,6 +62,14 @@ bool client_finds_capacity(struct engine_client *c)
     return has_room;
 }
 
+/* A TTR runs while its worker waits, so a full session still takes one command of a client that
+ * holds a job. A put's body must wait, which keeps the session's memory limited. */
+static bool skips_queue(const struct engine_client *c)
+{
+    return engine_client_has_job(c) && c->n_slots == 0 && client_is_applied(c) && c->next == NULL &&
+           c->parser.state == BS_AT_LINE;
+}
+
 static bool can_take(struct engine_client *c)
 {
     struct engine *e = c->engine;
@@ -72,7 +80,7 @@ static bool can_take(struct engine_client *c)
     /* A reserve that has lost its job is sent again, also after the end of the client's input. */
     bool is_active = c->state == CLIENT_OPEN || c->n_in[SLOT_DEFERRED] > 0;
     if (!is_active || has_to_wait || is_held_up || c->ahead.left > 0 ||
-        c->n_slots >= CB_CLIENT_PIPELINE_MAX || !client_finds_capacity(c)) {
+        c->n_slots >= CB_CLIENT_PIPELINE_MAX || !(skips_queue(c) || client_finds_capacity(c))) {
         return false;
     }
     bool yields = must_yield(c);

@@ -231,6 +231,30 @@ static void a_client_enters_its_namespace_in_turn_in_a_full_session(void **state
     check_order(0, SESSION_MIB + 2, SESSION_MIB + 3, SESSION_MIB + 5);
 }
 
+static void a_full_session_takes_one_command_without_a_body_from_a_job_holder(void **state)
+{
+    (void)state;
+    const char *const commands[] = {"touch 77\r\ndelete 77\r\n", "put 0 0 60 5\r\nhello\r\n"};
+    unsigned sent[RIG_CLIENTS_MAX + 1] = {0};
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    for (unsigned worker = 0; worker < 2; worker++) {
+        rig_connect(&r, (int)worker);
+        rig_write(&r, (int)worker, "reserve\r\n");
+        uint64_t request = send_all(sent);
+        rig_result(&r, worker + 1, request, worker + 1, WIRE_RESERVED);
+        rig_deliver(&r, r.last_seq, request);
+    }
+    put_large(2, SESSION_MIB + 1);
+    (void)send_all(sent);
+    memset(sent, 0, sizeof(sent));
+    for (int worker = 0; worker < 2; worker++) {
+        rig_write(&r, worker, commands[worker]);
+    }
+    (void)send_all(sent);
+    assert_int_equal(sent[1], 1);
+    assert_int_equal(sent[2], 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -246,6 +270,8 @@ int main(void)
         cmocka_unit_test_teardown(a_client_that_has_yielded_gets_its_turn_in_a_full_session,
                                   teardown),
         cmocka_unit_test_teardown(a_client_enters_its_namespace_in_turn_in_a_full_session,
+                                  teardown),
+        cmocka_unit_test_teardown(a_full_session_takes_one_command_without_a_body_from_a_job_holder,
                                   teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
