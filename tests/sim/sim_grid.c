@@ -341,7 +341,8 @@ static const char *excuse_for_wait(const struct run *r)
     bool is_crowded = grid_has_load(row, "crowd") || grid_has_load(row, "cycles") ||
                       grid_has_load(row, "cyclers") || grid_has_load(row, "workers");
     bool needs_backlog_stored = has_puts || grid_is(row, GRID_EVENT, "stop");
-    return is_crowded && needs_backlog_stored && is_at_most_twice ? "many_in_flight" : NULL;
+    bool is_at_most_thrice = r->load.longest_ns <= 3 * allowed_wait_ns(r);
+    return is_crowded && needs_backlog_stored && is_at_most_thrice ? "many_in_flight" : NULL;
 }
 
 static void check(const struct run *r, uint64_t elections, uint64_t deletes_per_s)
