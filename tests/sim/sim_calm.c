@@ -128,11 +128,11 @@ static uint32_t core_of(struct sim *s, const struct sim_proxy *p)
     return is_enough ? nodes : 0;
 }
 
-/* Returns true if the backlog is so large that the node acknowledges nothing. Until all members
- * are upgraded, it has no overdraft. */
+/* Returns true if the backlog is so large that the node acknowledges nothing. It has an
+ * overdraft only while it may delay entries. */
 static bool is_backlog_full(const struct sim_node *n)
 {
-    bool has_overdraft = !n->is_old && jsm_read_rule(core_machine(n->core), JSM_RULE_EXTEND_TTRS);
+    bool has_overdraft = !n->is_old && core_pace_may_delay(n->core);
     return replica_deferred_bytes(n->replica) >
            (1U + has_overdraft) * sim_flood_deferred_max(n->sim);
 }

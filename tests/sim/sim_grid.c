@@ -180,6 +180,11 @@ static void start_tight_workers(struct run *r)
         fill(&r->load, "tight", 1000, false, 3);
         grid_start(&r->load, GRID_WORKER, "tight", 30, 2500, SECONDS(2));
     }
+    if (grid_has_load(r->row, "touches")) {
+        fill(&r->load, "touched", 1000, false, 4);
+        grid_start(&r->load, GRID_TOUCHER, "touched", 3, 4, SECONDS(1));
+        run_for(r->sim, SECONDS(3));
+    }
 }
 
 /* Gives the first follower its backlog, if the row has one. */

@@ -20,6 +20,7 @@ struct client {
     struct cb_buf deletes; /* for the jobs that it holds */
     uint64_t n_deletes;
     uint64_t replies_due;
+    uint64_t held, sent_ns, confirmed_ns; /* a toucher's job, and when it sent its touches */
     bool expects_body, is_done;
 };
 
@@ -44,12 +45,21 @@ static void on_line(struct client *c, const char *line)
     if (begins(line, "RESERVED ")) {
         uint64_t id = strtoull(line + strlen("RESERVED "), NULL, 10);
         count_run(load, id);
-        cb_buf_printf(&c->deletes, "delete %" PRIu64 "\r\n", id);
-        c->n_deletes++;
         c->expects_body = true;
+        if (c->habit == GRID_TOUCHER) {
+            c->held = id;
+            c->confirmed_ns = sim_now(load->sim);
+        } else {
+            cb_buf_printf(&c->deletes, "delete %" PRIu64 "\r\n", id);
+            c->n_deletes++;
+        }
         return;
     }
-    if (begins(line, "DELETED")) {
+    if (begins(line, "TOUCHED")) {
+        /* Such a worker has stopped its command by now, and starts it again. */
+        load->ran_twice += sim_now(load->sim) - c->confirmed_ns > SECONDS(c->parameter);
+        c->confirmed_ns = c->sent_ns;
+    } else if (begins(line, "DELETED")) {
         load->deleted++;
         load->last_delete_ns = sim_now(load->sim);
     } else if (begins(line, "INSERTED ")) {
@@ -76,6 +86,8 @@ static uint64_t pause_ns(const struct client *c)
         return c->n_deletes > 0 ? MILLIS(c->parameter) : 0;
     case GRID_CYCLER:
         return c->n_deletes > 0 ? SECONDS(1) : 0;
+    case GRID_TOUCHER:
+        return cb_excess(c->confirmed_ns + SECONDS(c->parameter) / 3, sim_now(c->load->sim));
     case GRID_ONE_PUT:
     case GRID_DRAINER:
     case GRID_HABITS:
@@ -164,6 +176,13 @@ static uint64_t add_commands(const struct client *c, struct cb_buf *out)
         add_put(out, c->parameter, 1);
         cb_buf_append_str(out, "reserve-with-timeout 1\r\n");
         return 2;
+    case GRID_TOUCHER:
+        if (c->held != 0) {
+            cb_buf_printf(out, "touch %" PRIu64 "\r\n", c->held);
+        } else {
+            cb_buf_append_str(out, "reserve\r\n");
+        }
+        return 1;
     case GRID_HABITS:
         break;
     }
@@ -193,6 +212,7 @@ static void step(void *arg)
         replies = 2;
     }
     replies += add_commands(c, &out);
+    c->sent_ns = sim_now(load->sim);
     send_commands(c, &out, replies);
 }
 

@@ -14,6 +14,7 @@ enum grid_habit {
     GRID_DRAINER,  /* reserves 250 jobs in one write, and deletes them in the next */
     GRID_WORKER,   /* reserves a job, and deletes it `parameter` ms later */
     GRID_CYCLER,   /* puts a job whose TTR is `parameter`, and works for a second */
+    GRID_TOUCHER,  /* holds a job whose TTR is `parameter`, and touches it as `work` does */
     GRID_HABITS
 };
 

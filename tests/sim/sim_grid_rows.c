@@ -21,6 +21,8 @@ static const char *const families[][GRID_COLUMNS] = {
     {"3", "down", "x10|hung", "fresh|missed|lagged", BURSTS_AND_WORKERS, "none", "new"},
     {"3", "down", "x10", "fresh|missed", "cycles|cycles+puts", "none", "new"},
     {"3", "down", "x10", "missed", "tight+drain", "none", "new"},
+    {"3", "down", "x3", "missed", "touches+crowd", "none", "new"},
+    {"3", "up", "x10", "fresh", "tight+drain", "stop", "new"},
     {"3", "up", "one", "fresh", "cycles+drain", "minority", "new"},
     {"3", "up", "x10", "fresh", "crowd|workers", "stop", "new"},
     {"3", "down", "x10", "fresh", "tight+drain", "none", "new"},

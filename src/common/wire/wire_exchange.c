@@ -131,6 +131,7 @@ static const struct wire_field exchange_reply_fields[] = {
     [17] = WIRE_FIELD(wire_exchange_reply, has_deleted_files),
     [18] = WIRE_FIELD(wire_exchange_reply, proxies_gained),
     [19] = WIRE_FIELD(wire_exchange_reply, shunned_ms),
+    [20] = WIRE_FIELD(wire_exchange_reply, has_short_touches),
 };
 static const struct wire_table exchange_reply =
     WIRE_TABLE(exchange_reply, exchange_reply_fields, check_exchange_reply);

@@ -103,6 +103,7 @@ struct wire_exchange_reply {
     uint64_t members_index;
     uint32_t proxies_gained;
     uint64_t shunned_ms;
+    bool has_short_touches;
 };
 
 /* Append the message. */

@@ -92,7 +92,8 @@ struct core_word {
     struct core_checkpoint checkpoints[CB_DIGESTS_TOLD]; /* the newest ones, rising */
     uint32_t n_checkpoints;
     struct health_report report;
-    uint64_t wall_ns; /* 0: its release does not report it */
+    uint64_t wall_ns;       /* 0: its release does not report it */
+    bool has_short_touches; /* workers have lately touched jobs with a short TTR */
 };
 
 struct core_digest_counters {

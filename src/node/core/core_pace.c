@@ -11,8 +11,14 @@
 #define OVERDRAFT_COMMITS 7
 /* A job's reserve and its delete both wait, and its TTR runs meanwhile. */
 #define WAITS_PER_RUN 2
-/* An extension of TTRs lasts until the jobs that were reserved late have finished. */
-#define EXTENSION_NS (30 * CB_NS_PER_S)
+/* An extension of TTRs halves in this time, because jobs that were reserved late may run for long.
+ * It ends below the minimum. */
+#define HALF_LIFE_MS 60000
+#define EXTENSION_MIN_MS 100
+/* A worker that touches may give up its job unless two replies come within the TTR. It knows
+ * nothing of an extension, so below this TTR it would never finish. Such a touch counts so long. */
+#define TOUCHED_TTR_MIN_S 10
+#define TOUCH_COUNTS_NS (30 * CB_NS_PER_S)
 /* Shorter delays add up, because timers count in milliseconds. */
 #define TIMER_STEP_NS CB_NS_PER_MS
 /* After a long delay, a follower reports that it is busy for a while. That holds back background
@@ -82,6 +88,11 @@ uint64_t core_pace_weigh(void *data, struct cb_span bytes)
     return jobs;
 }
 
+bool core_pace_may_delay(const struct core *c)
+{
+    return jsm_read_rule(c->machine, JSM_RULE_EXTEND_TTRS) && !c->pace.leader_has_short_touches;
+}
+
 bool core_pace_may_ack(void *data, const struct replica_ack *ack)
 {
     struct core *c = data;
@@ -94,7 +105,7 @@ bool core_pace_may_ack(void *data, const struct replica_ack *ack)
         .excess = cb_max(cb_excess(replica_deferred_bytes(c->replica), limit), ack->log_excess),
         .overdraft = c->config.deferred_max != 0 ? limit : c->memory.overdraft,
         .acked_ns = c->pace.acked_ns,
-        .may_delay = jsm_read_rule(c->machine, JSM_RULE_EXTEND_TTRS),
+        .may_delay = core_pace_may_delay(c),
     };
     uint64_t due_ns = pace_ack_ns(&follower, ack, now_ns);
     if (due_ns < now_ns + TIMER_STEP_NS) {
@@ -168,10 +179,10 @@ uint64_t core_ack_delay_max_ms(const struct core *c)
     return busy_voter(c) != NULL ? REPLICA_ACK_DELAY_MAX_MS : 0;
 }
 
-void core_pace_check(struct core *c)
+bool core_pace_check(struct core *c)
 {
     if (c->view.role != REPLICA_LEADER || proposer_delay_ns(c->proposer) < SLOW_NS) {
-        return;
+        return false;
     }
     const struct health_row *voter = busy_voter(c);
     if (core_flush_is_behind(c, proposer_bytes_in_flight(c->proposer)) ||
@@ -180,11 +191,10 @@ void core_pace_check(struct core *c)
     } else if (voter != NULL && replica_is_quorum_busy(c->replica)) {
         c->pace.slow_member = voter->progress.id;
     } else {
-        return;
+        return false;
     }
     c->pace.slow_until_ns = core_now(c) + REPORTED_NS;
-    pace_extend(&c->pace.extension, WAITS_PER_RUN * proposer_delay_ns(c->proposer) / CB_NS_PER_MS,
-                core_now(c));
+    return true;
 }
 
 uint64_t core_slow_database(const struct core *c)
@@ -195,29 +205,40 @@ uint64_t core_slow_database(const struct core *c)
 
 /* ---- TTRs ---- */
 
-uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t now_ns)
+uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t stamp_ns)
 {
-    return now_ns < e->until_ns ? e->ms : 0;
+    uint64_t age_ms = cb_excess(stamp_ns, e->stamp_ns) / CB_NS_PER_MS;
+    uint64_t ms = (uint64_t)e->ms >> cb_min(age_ms / HALF_LIFE_MS, 32);
+    ms -= ms * (age_ms % HALF_LIFE_MS) / HALF_LIFE_MS / 2;
+    return ms >= EXTENSION_MIN_MS ? (uint32_t)ms : 0;
 }
 
-void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t now_ns)
+void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t stamp_ns)
 {
-    if (ms > 0 && ms >= pace_extension_ms(e, now_ns)) {
-        *e = (struct pace_extension){(uint32_t)cb_min(ms, UINT32_MAX), now_ns + EXTENSION_NS};
+    if (ms > pace_extension_ms(e, stamp_ns)) {
+        *e = (struct pace_extension){(uint32_t)cb_min(ms, UINT32_MAX), stamp_ns};
     }
 }
 
 /* A successor continues the extension, because the late reservations outlast the leader. */
 void core_pace_applied(struct core *c, const struct jsm_entry *entry)
 {
-    if (!proposer_is_serving(c->proposer)) {
-        pace_extend(&c->pace.extension, jsm_ttr_extension_ms(entry), core_now(c));
+    uint32_t ttr_s = jsm_read_work(c->machine).touched_ttr_s;
+    if (ttr_s != 0 && ttr_s < TOUCHED_TTR_MIN_S) {
+        c->pace.short_touches_until_ns = core_now(c) + TOUCH_COUNTS_NS;
+    }
+    if (jsm_ttr_extension_ms(entry) > 0 && !proposer_is_serving(c->proposer)) {
+        c->pace.extension =
+            (struct pace_extension){jsm_ttr_extension_ms(entry), jsm_stamp_ns(c->machine)};
     }
 }
 
-uint32_t core_pace_ttr_extension_ms(void *data)
+uint32_t core_pace_ttr_extension_ms(void *data, uint64_t stamp_ns)
 {
     struct core *c = data;
-    core_pace_check(c);
-    return pace_extension_ms(&c->pace.extension, core_now(c));
+    if (core_pace_check(c)) {
+        uint64_t delay_ms = proposer_delay_ns(c->proposer) / CB_NS_PER_MS;
+        pace_extend(&c->pace.extension, WAITS_PER_RUN * delay_ms, stamp_ns);
+    }
+    return pace_extension_ms(&c->pace.extension, stamp_ns);
 }

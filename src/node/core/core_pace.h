@@ -18,21 +18,22 @@ struct pace_follower {
     uint64_t excess;      /* bytes by which the backlog or the log exceeds its limit */
     uint64_t overdraft;   /* the highest excess */
     uint64_t acked_ns;    /* when the previous acknowledgement was due */
-    bool may_delay;       /* leaders extend TTRs; otherwise a delay would make jobs run twice */
+    bool may_delay;       /* otherwise a delay would make jobs run twice */
 };
 
 /* Returns when the follower may send the acknowledgement, or PACE_NEVER. Its weight is the number
  * of stored jobs that it changes. */
 uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ack, uint64_t now_ns);
 
-/* The largest extension of TTRs that was needed lately. */
+/* An extension of TTRs, which fades. It has a time of the cluster clock, so that every member
+ * continues it alike. */
 struct pace_extension {
     uint32_t ms;
-    uint64_t until_ns;
+    uint64_t stamp_ns;
 };
 
 /* Records that TTRs must end at least this much later. */
-void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t now_ns);
-uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t now_ns);
+void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t stamp_ns);
+uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t stamp_ns);
 
 #endif

@@ -82,6 +82,9 @@ void core_heard(struct core *c, uint64_t id, const struct core_word *word, uint6
         }
         core_flush_redate(c, &word->clock);
     }
+    if (id == c->view.leader_id) {
+        c->pace.leader_has_short_touches = word->has_short_touches;
+    }
     core_schedules_heard(c, id, word->wall_ns, age_ns);
     core_space_heard(c, id, &word->report, age_ns);
     if (c->view.role == REPLICA_LEADER && !c->is_stopped) {
@@ -95,5 +98,6 @@ void core_tell(const struct core *c, struct core_word *out)
     out->clock = proposer_clock_tell(c->proposer);
     out->report = own_report(c);
     out->wall_ns = cb_clock_wall_ns(c->env.clock);
+    out->has_short_touches = core_now(c) < c->pace.short_touches_until_ns;
     core_digest_tell(c, out);
 }

@@ -84,10 +84,11 @@ uint32_t jsm_read_item_steps(const struct jsm *m, const struct jsm_item *item);
 
 /* What the last entry did. It is counted apart from the steps, so that tests can check those. */
 struct jsm_work {
-    uint64_t jobs;       /* changes of a job's state */
-    uint64_t watches;    /* that left a line of waiters, or were removed */
-    uint32_t background; /* steps of the allowance, and the changes by expiry and operators */
-    uint32_t sources;    /* that took such steps */
+    uint64_t jobs;          /* changes of a job's state */
+    uint64_t watches;       /* that left a line of waiters, or were removed */
+    uint32_t background;    /* steps of the allowance, and the changes by expiry and operators */
+    uint32_t sources;       /* that took such steps */
+    uint32_t touched_ttr_s; /* the shortest TTR of the jobs that were touched; 0: none */
 };
 
 struct jsm_work jsm_read_work(const struct jsm *m);

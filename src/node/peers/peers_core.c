@@ -18,6 +18,7 @@ void peers_core_tell(const struct core *c, struct wire_exchange_reply *out)
     out->wall_ns = w.wall_ns;
     out->proxies_gained = w.report.proxies_gained;
     out->shunned_ms = w.report.shunned_ms;
+    out->has_short_touches = w.has_short_touches;
     out->clock = (struct wire_clock_reply){
         .cluster = out->who.cluster,
         .id = out->who.id,
@@ -60,6 +61,7 @@ void peers_core_heard(struct core *c, const struct peer *peer)
                    .n_unreached = m->n_unreached},
         .n_checkpoints = m->digests.n,
         .wall_ns = m->wall_ns,
+        .has_short_touches = m->has_short_touches,
     };
     memcpy(w.report.unreached, m->unreached, sizeof(w.report.unreached));
     for (uint32_t i = 0; i < m->digests.n; i++) {

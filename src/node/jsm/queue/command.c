@@ -150,6 +150,10 @@ static void touch(struct jsm_conn *c, uint64_t request, const struct cb_command 
 {
     struct jsm_job *j = held_job(c, cmd->id);
     if (j != NULL) {
+        struct jsm_work *work = &c->session->machine->work;
+        if (work->touched_ttr_s == 0 || j->ttr < work->touched_ttr_s) {
+            work->touched_ttr_s = j->ttr;
+        }
         jsm_job_touch(j);
     }
     jsm_reply(c, request, j != NULL ? JSM_TOUCHED : JSM_NOT_FOUND);

@@ -160,25 +160,71 @@ static void a_delay_sets_a_timer_and_is_reported_as_busy(void **state)
     assert_false(r->replica.is_busy);
 }
 
-static void the_largest_extension_lasts_for_a_while(void **state)
+static void an_extension_halves_each_minute(void **state)
 {
     (void)state;
     struct pace_extension e = {0};
     pace_extend(&e, 4000, NOW);
     pace_extend(&e, 1000, NOW + 20000 * MS);
-    assert_int_equal(pace_extension_ms(&e, NOW + 29000 * MS), 4000);
-    assert_int_equal(pace_extension_ms(&e, NOW + 30000 * MS), 0);
-    pace_extend(&e, 1000, NOW + 30000 * MS);
-    assert_int_equal(pace_extension_ms(&e, NOW + 59000 * MS), 1000);
+    assert_int_equal(pace_extension_ms(&e, NOW + 30000 * MS), 3000);
+    assert_int_equal(pace_extension_ms(&e, NOW + 120000 * MS), 1000);
+    assert_int_equal(pace_extension_ms(&e, NOW + 360000 * MS), 0);
+    assert_int_equal(pace_extension_ms(&e, UINT64_MAX), 0);
+    pace_extend(&e, 1500, NOW + 120000 * MS);
+    assert_int_equal(pace_extension_ms(&e, NOW + 180000 * MS), 750);
 }
 
+/* It counts from the entry's stamp, however late this member has applied it. */
 static void a_successor_continues_the_extension(void **state)
 {
     struct core_rig *r = *state;
+    apply(r, JSM_ITEM_EXTEND_TTRS, 9000);
     apply(r, JSM_ITEM_EXTEND_TTRS, 5000);
+    uint64_t stamp_ns = jsm_stamp_ns(core_machine(r->core));
     apply(r, JSM_ITEM_RESUME, 0);
     core_rig_role(r, REPLICA_LEADER);
-    assert_int_equal(core_pace_ttr_extension_ms(r->core), 5000);
+    assert_int_equal(core_pace_ttr_extension_ms(r->core, stamp_ns), 5000);
+    assert_int_equal(core_pace_ttr_extension_ms(r->core, stamp_ns + 60000 * MS), 2500);
+}
+
+static void request(struct core_rig *r, struct cb_command command)
+{
+    command.conn = 1;
+    const struct jsm_item item = {
+        .kind = JSM_ITEM_REQUEST, .session = 1, .number = ++r->requests, .command = command};
+    core_rig_apply(r, core_rig_entry(r, &item, 1), true);
+}
+
+static void only_a_touch_of_a_short_ttr_is_reported(void **state)
+{
+    struct core_rig *r = *state;
+    for (uint64_t id = 1; id <= 2; id++) {
+        uint32_t ttr = id == 1 ? 10 : 9;
+        request(r, (struct cb_command){.op = CB_OP_PUT, .ttr = ttr, .body = cb_span_str("x")});
+        request(r, (struct cb_command){.op = CB_OP_RESERVE_JOB, .id = id});
+        assert_false(core_rig_word(r).has_short_touches);
+        request(r, (struct cb_command){.op = CB_OP_TOUCH, .id = id});
+    }
+    assert_true(core_rig_word(r).has_short_touches);
+    r->mono_ns += 30 * CB_NS_PER_S;
+    assert_false(core_rig_word(r).has_short_touches);
+}
+
+/* A follower's own state lacks the jobs that were put within its backlog. */
+static void the_leaders_report_of_short_touches_ends_the_delays(void **state)
+{
+    struct core_rig *r = *state;
+    const struct replica_ack ack = {.is_awaited = true, .weight = 1000000};
+    apply(r, JSM_ITEM_LEVEL, JSM_LEVEL_MOVE);
+    begin_slow_commit(r);
+    core_rig_role(r, REPLICA_FOLLOWER);
+    assert_true(r->events.may_ack(r->events.data, &(struct replica_ack){0}));
+    core_heard(r->core, 3, &(struct core_word){.has_short_touches = true}, 0);
+    assert_false(r->events.may_ack(r->events.data, &ack));
+    core_heard(r->core, 1, &(struct core_word){.has_short_touches = true}, 0);
+    assert_true(r->events.may_ack(r->events.data, &ack));
+    core_heard(r->core, 1, &(struct core_word){0}, 0);
+    assert_false(r->events.may_ack(r->events.data, &ack));
 }
 
 static void run(struct core_rig *r, unsigned ms)
@@ -199,10 +245,10 @@ static void a_leader_names_the_follower_that_sets_the_pace(void **state)
     r->replica.is_busy_of[0] = r->replica.is_busy_of[2] = true;
     run(r, 3000);
     assert_int_equal(core_slow_database(r->core), 0);
-    assert_int_equal(core_pace_ttr_extension_ms(r->core), 0);
+    assert_int_equal(core_pace_ttr_extension_ms(r->core, 0), 0);
     r->replica.is_quorum_busy = true;
     run(r, 200);
-    assert_in_range(core_pace_ttr_extension_ms(r->core), 2 * 1000, 2 * 3200);
+    assert_in_range(core_pace_ttr_extension_ms(r->core, 0), 2 * 1000, 2 * 3200);
     assert_int_equal(core_slow_database(r->core), 3);
     assert_true(core_rig_reports(r, "n3"));
     r->replica.is_quorum_busy = false;
@@ -241,7 +287,9 @@ int main(void)
         TEST(only_stored_jobs_count_and_only_behind_a_commit),
         TEST(the_overdraft_has_a_limit),
         TEST(a_delay_sets_a_timer_and_is_reported_as_busy),
-        cmocka_unit_test(the_largest_extension_lasts_for_a_while),
+        cmocka_unit_test(an_extension_halves_each_minute),
+        TEST(only_a_touch_of_a_short_ttr_is_reported),
+        TEST(the_leaders_report_of_short_touches_ends_the_delays),
         TEST(a_successor_continues_the_extension),
         TEST(a_leader_names_the_follower_that_sets_the_pace),
         TEST(a_handover_waits_for_a_busy_successor),
