@@ -31,7 +31,7 @@ static const char *const families[][GRID_COLUMNS] = {
     {"3", "down", "x3|x10|hung", "fresh|missed", "crowd|crowd+puts", "none", "new"},
     {"3|5", "down", "x10", "fresh", "long-drain+puts", "none", "new"},
     {"3", "up", "x1|x3|x10|one|mix", "fresh|missed", "drain|drain+puts", "stop", "new"},
-    {"3", "down", "x10", "missed", "workers", "none", "old-leader"},
+    {"3", "down", "x10", "missed", "tight+drain", "none", "old-leader"},
     {"3", "up", "x10", "fresh", "drain+puts", "none|kill", "old-leader|old-followers"},
     {"3", "down", "x3|x10", "fresh|missed", "drain+puts", "none", "old-leader|old-followers"},
 };

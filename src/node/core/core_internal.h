@@ -204,13 +204,12 @@ void core_flush_redate(struct core *c, const struct prop_clock_word *clock);
 
 /* ---- core_pace.c ---- */
 
-/* Notes the entry's extension of TTRs, and its touches. */
-void core_pace_applied(struct core *c, const struct jsm_entry *entry);
+/* Notes the touches of the entry that was just applied. */
+void core_pace_applied(struct core *c);
 /* As in pace_follower. */
 bool core_pace_may_delay(const struct core *c);
-/* Notes whose database slows the cluster, and returns true if one does. The health table must be
- * current. */
-bool core_pace_check(struct core *c);
+/* Notes whose database slows the cluster. The health table must be current. */
+void core_pace_check(struct core *c);
 /* As in replica_events; `data` is the core. */
 bool core_pace_may_apply(void *data);
 uint64_t core_pace_weigh(void *data, struct cb_span bytes);
@@ -218,7 +217,7 @@ bool core_pace_may_ack(void *data, const struct replica_ack *ack);
 /* As in proposer_env. */
 bool core_pace_must_wait(void *data);
 uint64_t core_pace_background_capacity(void *data);
-uint32_t core_pace_ttr_extension_ms(void *data, uint64_t stamp_ns);
+uint32_t core_pace_ttr_extension_ms(void *data);
 
 /* ---- core_bodies.c ---- */
 

@@ -31,7 +31,7 @@ static void on_apply(void *data, const struct replica_entry *e)
     histogram_add(&c->apply_times, took_ns);
     cb_trace("apply", took_ns);
     core_flush_applied(c, e->index, e->term, e->live);
-    core_pace_applied(c, &entry);
+    core_pace_applied(c);
     core_digest_note(c);
     if (c->watch != NULL) {
         c->watch(c->watch_data, e, c->machine);

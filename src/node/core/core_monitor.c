@@ -70,7 +70,7 @@ void core_monitor_turn(struct core *c)
         c->health.hears_proxy = proposer_hears_proxy(c->proposer);
         core_budget_check(c);
         core_stall_check(c);
-        (void)core_pace_check(c);
+        core_pace_check(c);
         send_signals(c);
         note_refusals(c);
     }

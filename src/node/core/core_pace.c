@@ -179,10 +179,10 @@ uint64_t core_ack_delay_max_ms(const struct core *c)
     return busy_voter(c) != NULL ? REPLICA_ACK_DELAY_MAX_MS : 0;
 }
 
-bool core_pace_check(struct core *c)
+void core_pace_check(struct core *c)
 {
     if (c->view.role != REPLICA_LEADER || proposer_delay_ns(c->proposer) < SLOW_NS) {
-        return false;
+        return;
     }
     const struct health_row *voter = busy_voter(c);
     if (core_flush_is_behind(c, proposer_bytes_in_flight(c->proposer)) ||
@@ -191,10 +191,11 @@ bool core_pace_check(struct core *c)
     } else if (voter != NULL && replica_is_quorum_busy(c->replica)) {
         c->pace.slow_member = voter->progress.id;
     } else {
-        return false;
+        return;
     }
     c->pace.slow_until_ns = core_now(c) + REPORTED_NS;
-    return true;
+    pace_extend(&c->pace.extension, WAITS_PER_RUN * proposer_delay_ns(c->proposer) / CB_NS_PER_MS,
+                core_now(c));
 }
 
 uint64_t core_slow_database(const struct core *c)
@@ -205,40 +206,32 @@ uint64_t core_slow_database(const struct core *c)
 
 /* ---- TTRs ---- */
 
-uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t stamp_ns)
+uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t now_ns)
 {
-    uint64_t age_ms = cb_excess(stamp_ns, e->stamp_ns) / CB_NS_PER_MS;
+    uint64_t age_ms = cb_excess(now_ns, e->since_ns) / CB_NS_PER_MS;
     uint64_t ms = (uint64_t)e->ms >> cb_min(age_ms / HALF_LIFE_MS, 32);
     ms -= ms * (age_ms % HALF_LIFE_MS) / HALF_LIFE_MS / 2;
     return ms >= EXTENSION_MIN_MS ? (uint32_t)ms : 0;
 }
 
-void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t stamp_ns)
+void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t now_ns)
 {
-    if (ms > pace_extension_ms(e, stamp_ns)) {
-        *e = (struct pace_extension){(uint32_t)cb_min(ms, UINT32_MAX), stamp_ns};
+    if (ms > pace_extension_ms(e, now_ns)) {
+        *e = (struct pace_extension){(uint32_t)cb_min(ms, UINT32_MAX), now_ns};
     }
 }
 
-/* A successor continues the extension, because the late reservations outlast the leader. */
-void core_pace_applied(struct core *c, const struct jsm_entry *entry)
+uint32_t core_pace_ttr_extension_ms(void *data)
+{
+    struct core *c = data;
+    core_pace_check(c);
+    return pace_extension_ms(&c->pace.extension, core_now(c));
+}
+
+void core_pace_applied(struct core *c)
 {
     uint32_t ttr_s = jsm_read_work(c->machine).touched_ttr_s;
     if (ttr_s != 0 && ttr_s < TOUCHED_TTR_MIN_S) {
         c->pace.short_touches_until_ns = core_now(c) + TOUCH_COUNTS_NS;
     }
-    if (jsm_ttr_extension_ms(entry) > 0 && !proposer_is_serving(c->proposer)) {
-        c->pace.extension =
-            (struct pace_extension){jsm_ttr_extension_ms(entry), jsm_stamp_ns(c->machine)};
-    }
-}
-
-uint32_t core_pace_ttr_extension_ms(void *data, uint64_t stamp_ns)
-{
-    struct core *c = data;
-    if (core_pace_check(c)) {
-        uint64_t delay_ms = proposer_delay_ns(c->proposer) / CB_NS_PER_MS;
-        pace_extend(&c->pace.extension, WAITS_PER_RUN * delay_ms, stamp_ns);
-    }
-    return pace_extension_ms(&c->pace.extension, stamp_ns);
 }

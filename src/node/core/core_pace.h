@@ -25,15 +25,14 @@ struct pace_follower {
  * of stored jobs that it changes. */
 uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ack, uint64_t now_ns);
 
-/* An extension of TTRs, which fades. It has a time of the cluster clock, so that every member
- * continues it alike. */
+/* An extension of TTRs, which fades. */
 struct pace_extension {
     uint32_t ms;
-    uint64_t stamp_ns;
+    uint64_t since_ns;
 };
 
 /* Records that TTRs must end at least this much later. */
-void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t stamp_ns);
-uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t stamp_ns);
+void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t now_ns);
+uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t now_ns);
 
 #endif

@@ -93,7 +93,7 @@ struct proposer_env {
      * follows when that is no longer 0. */
     uint64_t (*background_capacity)(void *data);
     /* Returns how much later TTRs must end, because a slow database has delayed commands. */
-    uint32_t (*ttr_extension_ms)(void *data, uint64_t stamp_ns);
+    uint32_t (*ttr_extension_ms)(void *data);
     /* Returns the number of entries that wait for this node's disk. A turn follows each write. */
     uint64_t (*unstored)(void *data);
     /* Only when can_send said so; the message is borrowed for the call. */

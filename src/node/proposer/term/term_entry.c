@@ -133,9 +133,8 @@ static uint64_t allowed_ns(const struct term *t, uint64_t now_ns)
 
 void term_propose(struct term *t, uint64_t now_ns)
 {
-    const struct proposer_env *env = &t->ctx->env;
-    bool may_extend = term_is_serving(t) && jsm_read_rule(t->ctx->machine, JSM_RULE_EXTEND_TTRS);
-    t->ttr_extension_ms = may_extend ? env->ttr_extension_ms(env->data, stamp_of(t, now_ns)) : 0;
+    bool may_extend = jsm_read_rule(t->ctx->machine, JSM_RULE_EXTEND_TTRS);
+    t->ttr_extension_ms = may_extend ? t->ctx->env.ttr_extension_ms(t->ctx->env.data) : 0;
     if (pipeline_retry_ns(t->pipeline) > now_ns) {
         return;
     }

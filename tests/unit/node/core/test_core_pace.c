@@ -174,19 +174,6 @@ static void an_extension_halves_each_minute(void **state)
     assert_int_equal(pace_extension_ms(&e, NOW + 180000 * MS), 750);
 }
 
-/* It counts from the entry's stamp, however late this member has applied it. */
-static void a_successor_continues_the_extension(void **state)
-{
-    struct core_rig *r = *state;
-    apply(r, JSM_ITEM_EXTEND_TTRS, 9000);
-    apply(r, JSM_ITEM_EXTEND_TTRS, 5000);
-    uint64_t stamp_ns = jsm_stamp_ns(core_machine(r->core));
-    apply(r, JSM_ITEM_RESUME, 0);
-    core_rig_role(r, REPLICA_LEADER);
-    assert_int_equal(core_pace_ttr_extension_ms(r->core, stamp_ns), 5000);
-    assert_int_equal(core_pace_ttr_extension_ms(r->core, stamp_ns + 60000 * MS), 2500);
-}
-
 static void request(struct core_rig *r, struct cb_command command)
 {
     command.conn = 1;
@@ -245,10 +232,10 @@ static void a_leader_names_the_follower_that_sets_the_pace(void **state)
     r->replica.is_busy_of[0] = r->replica.is_busy_of[2] = true;
     run(r, 3000);
     assert_int_equal(core_slow_database(r->core), 0);
-    assert_int_equal(core_pace_ttr_extension_ms(r->core, 0), 0);
+    assert_int_equal(core_pace_ttr_extension_ms(r->core), 0);
     r->replica.is_quorum_busy = true;
     run(r, 200);
-    assert_in_range(core_pace_ttr_extension_ms(r->core, 0), 2 * 1000, 2 * 3200);
+    assert_in_range(core_pace_ttr_extension_ms(r->core), 2 * 1000, 2 * 3200);
     assert_int_equal(core_slow_database(r->core), 3);
     assert_true(core_rig_reports(r, "n3"));
     r->replica.is_quorum_busy = false;
@@ -290,7 +277,6 @@ int main(void)
         cmocka_unit_test(an_extension_halves_each_minute),
         TEST(only_a_touch_of_a_short_ttr_is_reported),
         TEST(the_leaders_report_of_short_touches_ends_the_delays),
-        TEST(a_successor_continues_the_extension),
         TEST(a_leader_names_the_follower_that_sets_the_pace),
         TEST(a_handover_waits_for_a_busy_successor),
     };

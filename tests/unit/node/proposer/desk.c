@@ -47,9 +47,8 @@ static uint64_t background_capacity(void *data)
     return d->lacks_background_capacity ? 0 : DESK_BACKGROUND_CAPACITY;
 }
 
-static uint32_t ttr_extension_ms(void *data, uint64_t stamp_ns)
+static uint32_t ttr_extension_ms(void *data)
 {
-    (void)stamp_ns;
     const struct desk *d = data;
     return d->ttr_extension_ms;
 }

@@ -45,9 +45,8 @@ static uint64_t unstored(void *data)
     return 0;
 }
 
-static uint32_t ttr_extension_ms(void *data, uint64_t stamp_ns)
+static uint32_t ttr_extension_ms(void *data)
 {
-    (void)stamp_ns;
     (void)data;
     return 0;
 }
