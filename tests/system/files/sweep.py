@@ -5,6 +5,7 @@ what existed before is intact, an incomplete result did not exit with 0, and a s
 To add a command, prepare its files in `s.dir`, and call `s.command` with a check of its result.
 """
 
+import concurrent.futures
 import contextlib
 import io
 import itertools
@@ -336,6 +337,9 @@ def helm_rotation(options):
                 equal(run().returncode, 0, "the status of a later run")
             equal(len(backups()), 2, "the number of backups")
 
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            runs = [pool.submit(run) for _ in range(4)]
+        equal([done.result().returncode for done in runs], [0] * 4, "the statuses of runs at the same time")
         run_until_rotated()
         old = backups()
 

@@ -29,6 +29,9 @@ spec:
                 - |
                   mkdir -p /backups/{{ $name }}
                   cd /backups/{{ $name }}
+                  # The CronJob's policy does not hold back a job that was created by hand. Some volumes have no locks.
+                  exec 9>>.lock
+                  flock 9 || true
                   file=$(date -u +%Y%m%dT%H%M%SZ).backup
                   # The backup gets its name last, so that .cluster is true of every named one after any failure.
                   coolbeans backup --timeout 30s --overwrite .next
