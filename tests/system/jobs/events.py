@@ -46,6 +46,27 @@ def tells_the_times(page, n):
     equal(page.texts("#event-rows [data-kind=failures] [data-text=tube]"), [night.MAIL], "the failing tube")
     page.sees("#event-rows [data-kind=trouble] b", "Runs took")
     page.sees("#event-rows [data-kind=outage]", "1 of 3")
+    outage = page.texts("#event-rows [data-kind=outage] [data-text=text]")[0]
+    equal(sorted(re.findall(r"n\d", outage.partition("Afterwards")[0])), sorted(n.stopped), f"the nodes in {outage!r}")
+    page.sees("#event-rows [data-kind=member] [data-text=tube]", n.killed)
+    for change in n.events("leader")[-1:]:
+        check("stopped replying" in change["text"], f"the leader change lacks its cause: {change}")
+    page.sees("#event-rows [data-kind=failures] [data-text=moment]", ":")
+
+
+def follows_the_trouble(page, n):
+    page.get(f"http://{n.address}/#?view=events")
+    page.sees("#event-rows [data-kind=trouble]", "")
+    (start, end), = shown_periods(page, "trouble")
+    page.find("#event-rows [data-kind=trouble] .links .finished").click()
+    page.sees("#finished-job-rows", "order")
+    for tab in "failed", "retrying", "finished":
+        page.find(f"#tabs [data-view={tab}]").click()
+        page.sees(f"#tabs [data-view={tab}][aria-current=page]", "")
+        equal(page.value("location.hash"), f"#{night.ORDERS}?view={tab}&since={start:.0f}&until={end:.0f}", "the address")
+    page.get(f"http://{n.address}/#{night.ORDERS}")
+    page.find("#tube-events").click()
+    page.sees("#events-title", night.ORDERS)
 
 
 def set_time(page, end, seconds):
@@ -102,16 +123,72 @@ def reads_the_graphs(page, n):
     page.sees("#run-time h2", night.ORDERS)
     page.find("#run-time figure").send_keys(Keys.END)
     page.sees("#readout", "p99")
-    check(abs(shown_time() - n.clock.now()) < 120, "the graph follows the browser's clock")
+    check(abs(shown_time() - n.clock.now()) < 660, "the graph follows the browser's clock")
     page.press(Keys.ARROW_LEFT, Keys.HOME)
-    page.sees("#readout", "peak")
     check(shown_time() < n.times["deployment"][0], "the graph begins after the deployment")
     check(re.fullmatch(r"[5-9](\.\d+)?s", page.texts("#run-time .top")[0]), "the graph lacks the slow runs")
+    slowest = page.texts("#run-time .top")
     page.press(Keys.ESCAPE)
     equal((page.texts("#readout")[0], page.texts("#tube-title")), ("", [night.ORDERS]), "the page after Escape")
     page.find("#runs svg").click()
     page.sees("#readout", "finished")
+    page.sees("#readout", "peak")
+    page.get(f"http://{n.address}/#")
+    until("the cluster has its slowest tube's p99", 60, lambda: not page.texts("#tube-title") and page.texts("#run-time .top") == slowest)
     until("the outage's mark", 60, lambda: page.value("document.querySelector('#wait .mark.bad').getAttribute('d')"))
+
+
+def slow_runs_stay_at_their_time(options):
+    """The leader reports them for up to ten minutes, in periods of five."""
+    with Cluster(options, "slow", start=False, nodes=1) as c:
+        n = night.Night(c, night.Clock(c, options.bin.parent / "tests/fast_clock.so", 0))
+        with c.client() as client:
+            client.use("slow")
+            with n.incident("slow job"):
+                jobs = [client.reserve_job(client.put(b"x", ttr=600))[0] for _ in range(20)]
+                list(n.wait(10))
+                for job in jobs:
+                    client.delete(job)
+            for _ in n.wait(620):
+                client.delete(client.reserve_job(client.put(b"x"))[0])
+        overview = n.visitor.get("overview?tube=slow&history=1")
+    began, ended = n.times["slow job"]
+    offset = overview["wall_offset_ms"] / 1000
+    for segments in overview["chosen_history"]["run_times"], overview["history"]["total"]["run_times"]:
+        slow = [(begin + offset, end + offset) for begin, end, _, _, _, p99_ms, *_ in segments if p99_ms > 5000]
+        check(slow and slow[0][0] < ended + 30 and slow[-1][1] < began + 380, f"{slow} for a run from {began} to {ended}")
+
+
+def a_bad_period_selects_nothing(options):
+    def is_refused(end):
+        page.sees(f"#{end}[aria-invalid=true]", "")
+        page.sees("#period-problem", " ")
+        equal(page.texts("#failures button, #kinds button"), [], "the buttons")
+
+    with Cluster(options, "period", nodes=1) as c, c.tool.using(c.via_nodes).dashboard() as url, Browser() as page:
+        page.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "America/New_York"})
+        with c.client() as client:
+            client.use("mail")
+            night.fail(client, client.reserve_job(client.put(b"x"))[0], "Error")
+        page.get(f"{url}#mail?view=failed")
+        page.find("#failure-redrive")
+        page.find("#since").send_keys("01052027")
+        page.find("#period-title").click()
+        is_refused("since")
+        set_time(page, "until", 1793515200)  # the other field must not erase it
+        is_refused("since")
+        page.find("#period-scope").click()
+        page.find("#failure-redrive")
+        for query, end in ("since=abc", "since"), ("since=1793515200&until=1793514600", "until"):
+            page.get(f"{url}#mail?view=failed&{query}")
+            is_refused(end)
+        for until_s, zone in (1793515200, "EST"), (1793515200 - 3600, "EDT"):  # both are 01:40
+            page.get(f"{url}#mail?view=failed&since=1793500000&until={until_s}")
+            page.sees("#until-zone", zone)
+            page.value("document.getElementById('until').focus()")
+            page.press(*[Keys.ARROW_RIGHT] * 4, Keys.ARROW_UP)
+            until("the next minute", 10, lambda s=until_s: page.current_url.endswith(f"since=1793500000&until={s + 60}"))
+            page.find("#period-title").click()
 
 
 @contextlib.contextmanager
@@ -128,7 +205,7 @@ def a_bad_night(options):
         page.get(f"http://{n.address}/")
         tells_the_times(page, n)
         page.screen(360, 740)
-        for step in retries_the_deployment, reads_the_graphs:
+        for step in retries_the_deployment, follows_the_trouble, reads_the_graphs:
             check_fits(page)
             step(page, n)
         check_fits(page)
@@ -152,4 +229,5 @@ def a_private_dashboard_has_no_events(options):
 
 
 if __name__ == "__main__":
-    testing.main([a_bad_night, unwatched_times_are_not_calm, a_private_dashboard_has_no_events])
+    testing.main([a_bad_night, slow_runs_stay_at_their_time, a_bad_period_selects_nothing,
+                  unwatched_times_are_not_calm, a_private_dashboard_has_no_events])

@@ -57,6 +57,7 @@ class Night:
         self.times: dict[str, tuple[float, float]] = {}
         self.failed: dict[str, list[int]] = {"older": [], "deployed": [], "later": []}
         self.is_broken = self.is_slow = False
+        self.killed, self.stopped = "", []  # the leader, and the nodes of the outage
         self.running: tuple[int, float] | None = None  # an order, and when it was reserved
         c.start_all()
         c.tool("policy", "set", "*", "keep=24h", c.via_nodes)
@@ -130,12 +131,15 @@ class Night:
         with self.incident("killed leader"):
             self.c.kill(killed := self.c.leader())
             self.await_leader()
+        self.killed = killed
+        until("the dashboard finds it unhealthy", 60, lambda: list(self.wait(STEP_S)) and self.events("member"), every=0.5)
         self.c.start(killed)
         self.c.wait_caught_up()
 
     def lose_quorum(self) -> None:
         with self.incident("outage"):
             self.c.kill(*(stopped := [self.c.leader(), self.c.followers()[0]]))
+            self.stopped = stopped
             last = next(filter(self.c.is_alive, self.c.names))
             until(f"{last} has no leader", 60, lambda: (s := self.c.status(last)) and not s["leader"])
             list(self.wait(20))

@@ -29,11 +29,17 @@ static const struct {
     [DASHBOARD_PAUSE] = {"pause", 5 * MINUTE_MS},
     [DASHBOARD_OUTAGE] = {"outage", MINUTE_MS},
     [DASHBOARD_LEADER] = {"leader", MINUTE_MS},
+    [DASHBOARD_MEMBER] = {"member", 5 * MINUTE_MS},
     [DASHBOARD_GAP] = {"gap", 0}, /* the time between two was watched */
     [DASHBOARD_OVERFLOW] = {"overflow", 30 * MINUTE_MS},
 };
 
 #define PRINT(array, ...) (void)snprintf(array, sizeof(array), __VA_ARGS__)
+
+static bool has_tube(const struct dashboard_event *e)
+{
+    return e->kind < DASHBOARD_OUTAGE;
+}
 
 /* ---- the two pools ---- */
 
@@ -107,7 +113,7 @@ static bool make_way(struct dashboard_events *all, uint64_t share)
     struct dashboard_event *largest = NULL;
     size_t n_of_tubes = 0, n_own = 0;
     for (struct dashboard_event *e = all->open; e < all->open + all->n_open; e++) {
-        if (e->kind < DASHBOARD_OUTAGE) {
+        if (has_tube(e)) {
             n_of_tubes++;
             n_own += e->share == share;
             bool is_larger = largest == NULL || e->n_share > largest->n_share ||
@@ -130,14 +136,14 @@ static uint64_t hash_of(enum dashboard_event_kind kind, struct cb_span name)
     return cb_hash_seeded(name.ptr, name.len, cb_hash_u64(kind + 1U));
 }
 
-/* Returns the open event of that kind and tube, which it begins or resumes if necessary. Only a
+/* Returns the open event of that kind and name, which it begins or resumes if necessary. Only a
  * tube's can be NULL. */
 static struct dashboard_event *open_event(struct dashboard_events *all,
                                           enum dashboard_event_kind kind,
-                                          struct cb_span tube,
+                                          struct cb_span name,
                                           int64_t start_ms)
 {
-    uint64_t key = hash_of(kind, tube), share = hash_of(kind, cb_namespace_of(tube));
+    uint64_t key = hash_of(kind, name), share = hash_of(kind, cb_namespace_of(name));
     struct dashboard_event *found = pool_latest(all->open, all->n_open, key);
     if (found != NULL || (kind < DASHBOARD_OUTAGE && !make_way(all, share))) {
         return found;
@@ -148,7 +154,7 @@ static struct dashboard_event *open_event(struct dashboard_events *all,
         event = pool_take(all->ended, &all->n_ended, found);
     } else {
         event.id = ++all->last_id;
-        PRINT(event.tube, "%.*s", CTL_TEXT(tube));
+        PRINT(event.name, "%.*s", CTL_TEXT(name));
     }
     event.times++;
     event.is_end_unseen = false;
@@ -218,19 +224,76 @@ note_leader(struct dashboard_events *all, int64_t now_ms, const struct dashboard
         PRINT(e->label, "leader change");
         if (strcmp(probe->leader, all->leader) == 0) {
             PRINT(e->text, "%s was elected as the leader again.", probe->leader);
+        } else if (all->was_leader_silent) {
+            PRINT(e->text, "The leader %s stopped replying, and %s replaced it.", all->leader,
+                  probe->leader);
         } else {
             PRINT(e->text, "%s replaced %s as the leader.", probe->leader, all->leader);
         }
         end_event(all, e, now_ms);
     }
-    all->is_down = false;
+    all->is_down = all->was_leader_silent = false;
     all->term = probe->term;
     PRINT(all->leader, "%s", probe->leader);
+}
+
+static bool is_unhealthy(const struct wire_status *s, const char *name)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < cb_min(s->n_members, CB_CLUSTER_NODES_MAX); i++) {
+        found |= s->members[i].trouble.len > 0 && cb_span_eq(s->members[i].name, cb_span_str(name));
+    }
+    return found;
+}
+
+/* Without a status it ends all, where they were last seen. */
+static void end_members(struct dashboard_events *all, int64_t now_ms, const struct wire_status *s)
+{
+    for (size_t i = all->n_open; i-- > 0;) {
+        struct dashboard_event *e = &all->open[i];
+        if (e->kind == DASHBOARD_MEMBER && (s == NULL || !is_unhealthy(s, e->name))) {
+            e->is_end_unseen = s == NULL;
+            end_event(all, e, s == NULL ? e->end_ms : now_ms);
+        }
+    }
+}
+
+/* The advice after a colon guesses a cause, and is of no use afterwards. */
+static struct cb_span without_advice(struct cb_span trouble)
+{
+    const uint8_t *colon = memmem(trouble.ptr, trouble.len, ": ", 2);
+    return colon != NULL ? cb_span(trouble.ptr, (size_t)(colon - trouble.ptr)) : trouble;
+}
+
+/* The leader needs seconds to find the cause, so the text is that of the settled state. */
+static void note_members(struct dashboard_events *all,
+                         int64_t now_ms,
+                         const struct wire_status *s,
+                         bool follows_gap)
+{
+    end_members(all, now_ms, s);
+    for (uint32_t i = 0; i < cb_min(s->n_members, CB_CLUSTER_NODES_MAX); i++) {
+        const struct wire_member *m = &s->members[i];
+        if (m->trouble.len == 0) {
+            continue;
+        }
+        struct dashboard_event *e = open_event(all, DASHBOARD_MEMBER, m->name, now_ms);
+        e->is_start_unseen |= follows_gap && e->text[0] == '\0';
+        e->end_ms = now_ms;
+        if (now_ms - e->start_ms <= ELECTION_MS) {
+            e->text_ms = now_ms;
+            PRINT(e->label, "unhealthy");
+            PRINT(e->text, "%s%.*s: %.*s.",
+                  s->survives == 0 ? "The cluster could survive no failure. " : "",
+                  CTL_TEXT(m->name), CTL_TEXT(without_advice(m->trouble)));
+        }
+    }
 }
 
 /* An outage must not include a time about which nothing is known. */
 static void note_gap(struct dashboard_events *all, int64_t now_ms)
 {
+    end_members(all, now_ms, NULL);
     if (all->is_down) {
         struct dashboard_event *outage = open_outage(all);
         outage->is_end_unseen = true;
@@ -254,6 +317,10 @@ void dashboard_events_probe(struct dashboard_events *all,
     } else if (follows_gap) {
         note_gap(all, now_ms);
     }
+    all->was_leader_silent |= probe->is_last_leader_silent;
+    if (probe->status != NULL) {
+        note_members(all, now_ms, probe->status, follows_gap);
+    }
     if (probe->leader != NULL) {
         note_leader(all, now_ms, probe);
     } else {
@@ -264,6 +331,30 @@ void dashboard_events_probe(struct dashboard_events *all,
 }
 
 /* ---- tubes ---- */
+
+/* A tube's diagnosis also has the facts of its other events, so only a trouble quotes it. */
+static void
+describe(struct cb_buf *out, enum dashboard_event_kind kind, const struct wire_tube_row *t)
+{
+    const struct wire_tube_progress *p = &t->progress;
+    if (kind == DASHBOARD_TROUBLE) {
+        ctl_diagnosis_facts(out, t);
+    } else if (kind == DASHBOARD_PAUSE) {
+        cb_buf_printf(out, "The pause was set to last %s more.",
+                      ctl_text_time(t->pause_left_ms).text);
+    } else if (p->unusual_failures > 0) {
+        cb_buf_printf(out, "%" PRIu32 " job%s had failed for good, which is unusually many.",
+                      p->unusual_failures, ctl_text_plural(p->unusual_failures));
+    } else if (p->first_failures > 0) {
+        cb_buf_printf(out, "%" PRIu32 " of the latest %" PRIu64 " jobs had failed their first run.",
+                      p->first_failures, (uint64_t)p->first_failures + p->finished);
+    } else if (t->flow.failures >= p->failed_jobs) {
+        cb_buf_printf(out, "%" PRIu32 " of %" PRIu64 " runs had failed in one minute.",
+                      t->flow.failures, cb_max(t->flow.runs, t->flow.failures));
+    } else {
+        cb_buf_printf(out, "%" PRIu32 " jobs in a row had failed their first run.", p->failed_jobs);
+    }
+}
 
 /* Keeps the words of the worst moment. */
 static void explain(struct dashboard_event *e,
@@ -276,6 +367,7 @@ static void explain(struct dashboard_event *e,
     }
     struct cb_buf text = CB_BUF_NULL;
     e->severity = severity;
+    e->text_ms = e->end_ms;
     if (e->kind == DASHBOARD_TROUBLE && diagnose(t).symptoms == symptoms) {
         ctl_diagnosis_label(&text, t);
     } else {
@@ -283,7 +375,7 @@ static void explain(struct dashboard_event *e,
     }
     PRINT(e->label, "%.*s", CTL_TEXT(cb_buf_span(&text)));
     cb_buf_clear(&text);
-    ctl_diagnosis_facts(&text, t);
+    describe(&text, e->kind, t);
     const struct cb_span facts = cb_buf_span(&text);
     PRINT(e->text, "%.*s",
           CTL_TEXT(ctl_text_whole_characters(
@@ -342,7 +434,7 @@ static void note_tube(struct dashboard_events *all,
     uint64_t severity = t->pause_left_ms;
     if (kind == DASHBOARD_FAILURES) {
         dashboard_failures_sample(&e->failures, now_ms, t);
-        severity = (uint64_t)t->progress.unusual_failures + t->progress.first_failures;
+        severity = (uint64_t)t->progress.unusual_failures << 32 | t->progress.first_failures;
     } else if (kind == DASHBOARD_TROUBLE) {
         note_run_time(e, t);
         severity = t->ready + diagnosis_backlog_age_ms(t);
@@ -387,7 +479,7 @@ void dashboard_events_sample(struct dashboard_events *all,
     bool follows_gap = now_ms - all->sampled_ms > SAMPLE_GAP_MS;
     for (size_t i = all->n_open; i-- > 0;) {
         struct dashboard_event *e = &all->open[i];
-        if (e->kind != DASHBOARD_OUTAGE && e->end_ms != now_ms) {
+        if ((has_tube(e) || e->kind == DASHBOARD_OVERFLOW) && e->end_ms != now_ms) {
             e->is_end_unseen = follows_gap;
             end_event(all, e, follows_gap ? e->end_ms : now_ms);
         }
@@ -442,10 +534,16 @@ static json_t *event_json(const struct listed *l, int64_t offset_ms)
     json_int_t end_ms = (f->is_dated ? f->last_ms : e->end_ms) + offset_ms;
     json_t *event = json_pack(
         "{s:I,s:s,s:o,s:s,s:o,s:i,s:I,s:o?,s:b,s:b}", "id", (json_int_t)e->id, "kind",
-        kinds[e->kind].name, "tube", ctl_json_any_text(cb_span_str(e->tube)), "label", e->label,
-        "text", ctl_json_any_text(cb_span_str(e->text)), "times", (int)e->times, "start_ms",
-        start_ms, "end_ms", is_open ? NULL : json_integer(end_ms), "start_unseen",
+        kinds[e->kind].name, "tube", ctl_json_any_text(cb_span_str(has_tube(e) ? e->name : "")),
+        "label", e->label, "text", ctl_json_any_text(cb_span_str(e->text)), "times", (int)e->times,
+        "start_ms", start_ms, "end_ms", is_open ? NULL : json_integer(end_ms), "start_unseen",
         e->is_start_unseen && !f->is_dated, "end_unseen", e->is_end_unseen && !f->is_dated);
+    if (e->kind == DASHBOARD_MEMBER) {
+        ctl_json_set(event, "member", ctl_json_any_text(cb_span_str(e->name)));
+    }
+    if (e->kind == DASHBOARD_MEMBER || has_tube(e)) {
+        ctl_json_set(event, "text_ms", json_integer(e->text_ms + offset_ms));
+    }
     if (e->kind == DASHBOARD_FAILURES) {
         json_int_t since_ms =
             f->is_dated ? start_ms - DASHBOARD_FAILURES_MARGIN_MS : f->earliest_ms + offset_ms;
@@ -470,7 +568,7 @@ dashboard_events_json(const struct dashboard_events *all, const char *tube, int6
     for (size_t i = 0; i < all->n_open + all->n_ended; i++) {
         bool is_open = i < all->n_open;
         const struct dashboard_event *e = is_open ? &all->open[i] : &all->ended[i - all->n_open];
-        if (tube[0] == '\0' || e->tube[0] == '\0' || strcmp(e->tube, tube) == 0) {
+        if (tube[0] == '\0' || !has_tube(e) || strcmp(e->name, tube) == 0) {
             int64_t start_ms = e->failures.is_dated ? e->failures.first_ms : e->start_ms;
             listed[n++] = (struct listed){e, start_ms, is_open};
         }

@@ -7,6 +7,7 @@
 #ifndef CB_CTL_CMD_DASHBOARD_DASHBOARD_EVENTS_H
 #define CB_CTL_CMD_DASHBOARD_DASHBOARD_EVENTS_H
 
+#include "common/wire/wire_cluster.h"
 #include "ctl/cli/cli.h"
 #include "ctl/cmd/dashboard/dashboard_failures.h"
 
@@ -20,6 +21,7 @@ enum dashboard_event_kind {
     DASHBOARD_PAUSE,
     DASHBOARD_OUTAGE, /* this and the following ones have no tube */
     DASHBOARD_LEADER,
+    DASHBOARD_MEMBER,   /* the leader found it unhealthy */
     DASHBOARD_GAP,      /* the dashboard made no probe */
     DASHBOARD_OVERFLOW, /* tubes got no event, because of DASHBOARD_OPEN_MAX */
 };
@@ -31,21 +33,26 @@ struct dashboard_event {
     uint32_t times;           /* that it has begun */
     int64_t start_ms, end_ms; /* an open event ends where it was last seen */
     bool is_start_unseen, is_end_unseen;
-    uint64_t severity; /* when the text was taken */
+    int64_t text_ms;   /* the moment that the text describes, for a tube or a member */
+    uint64_t severity; /* at that moment */
     uint64_t usual_run_us, slow_run_us;
     struct dashboard_failures failures;
-    char tube[CB_TUBE_NAME_MAX + 1], label[48], text[DASHBOARD_EVENT_TEXT_MAX];
+    char name[CB_TUBE_NAME_MAX + 1]; /* of its tube or member */
+    char label[48], text[DASHBOARD_EVENT_TEXT_MAX];
 };
 
 struct dashboard_probe {
     const char *leader; /* its name; NULL if none has replied */
     uint64_t term;
     const char *label, *text; /* without a leader */
+    bool is_last_leader_silent;
+    const struct wire_status *status; /* the leader's, with its verdicts; NULL: unknown */
 };
 
 struct dashboard_events {
-    /* Beside those of tubes, an overflow and one event of the cluster can be open. */
-    struct dashboard_event open[DASHBOARD_OPEN_MAX + 2], ended[DASHBOARD_ENDED_MAX];
+    /* Beside those of tubes, the members', an overflow and one of the cluster can be open. */
+    struct dashboard_event open[DASHBOARD_OPEN_MAX + CB_CLUSTER_NODES_MAX + 2];
+    struct dashboard_event ended[DASHBOARD_ENDED_MAX];
     size_t n_open, n_ended;
     uint64_t last_id, dropped;
     bool has_probed, has_sampled;
@@ -53,7 +60,8 @@ struct dashboard_events {
     int64_t since_ms, probed_ms, sampled_ms;
     char leader[CB_NODE_NAME_MAX + 1]; /* that replied last */
     uint64_t term;
-    bool is_down; /* then `outage` describes the time without a leader */
+    bool was_leader_silent; /* since it replied last */
+    bool is_down;           /* then `outage` describes the time without a leader */
     struct dashboard_event outage;
 };
 

@@ -27,30 +27,9 @@
 static const char *const graphed_totals[] = {
     "failed",       "retrying",         "failures_per_hour", "runs_per_hour",
     "due",          "reserved",         "scheduled",         "oldest_due_ms",
-    "runs_per_min", "finished_per_min", "failures_per_min",  "run_p50_ms",
-    "run_p99_ms",   "wait_p50_ms",      "wait_p99_ms",       NULL};
+    "runs_per_min", "finished_per_min", "failures_per_min",  NULL};
 
-enum { N_TIMES = 4 };
-static const char *const graphed_times[N_TIMES] = {"run_p50_ms", "run_p99_ms", "wait_p50_ms",
-                                                   "wait_p99_ms"};
-
-/* Returns 0 only if nothing was measured. */
-static uint64_t time_ms(const struct wire_tube_row *t, size_t which)
-{
-    const struct wire_tube_activity *a = &t->activity;
-    const uint64_t us[N_TIMES] = {a->run_p50_us, a->run_p99_us, a->wait_p50_us, a->wait_p99_us};
-    return (us[which] + 999) / 1000;
-}
-
-/* Returns the name of that series in `of_times`. */
-static struct cb_span
-time_series(struct cb_span tube, size_t which, uint8_t out[static CB_TUBE_NAME_MAX + 1])
-{
-    size_t len = cb_min(tube.len, CB_TUBE_NAME_MAX);
-    memcpy(out, tube.ptr, len);
-    out[len] = (uint8_t)which;
-    return cb_span(out, len + 1);
-}
+static const char *const time_keys[DASHBOARD_N_TIMES] = {"run_times", "wait_times"};
 
 static uint64_t now_ns(void)
 {
@@ -127,6 +106,13 @@ static json_t *outage_of(const struct ctl_leader *leader)
     return json_pack("{s:o,s:o}", "members", members, "advice", ctl_json_take_text(&advice));
 }
 
+static json_t *times_json(const struct wire_tube_row *t, enum dashboard_time kind)
+{
+    const struct dashboard_percentiles p = dashboard_percentiles_of(t, kind);
+    return json_pack("{s:I,s:I,s:I}", "window_ms", (json_int_t)t->activity.window_ms, "p50_ms",
+                     (json_int_t)p.p50_ms, "p99_ms", (json_int_t)p.p99_ms);
+}
+
 /* The page counts a dead letter as failed and not as ready, and a retry not as delayed. */
 static json_t *tube_json(const struct wire_tube_row *row)
 {
@@ -136,8 +122,8 @@ static json_t *tube_json(const struct wire_tube_row *row)
     ctl_json_set_number(tube, "runs_per_min", row->flow.runs);
     ctl_json_set_number(tube, "finished_per_min", diagnosis_finished(row));
     ctl_json_set_number(tube, "failures_per_min", row->flow.failures);
-    for (size_t i = 0; i < N_TIMES; i++) {
-        ctl_json_set_number(tube, graphed_times[i], time_ms(row, i));
+    for (enum dashboard_time kind = 0; kind < DASHBOARD_N_TIMES; kind++) {
+        ctl_json_set(tube, time_keys[kind], times_json(row, kind));
     }
     struct cb_buf text = CB_BUF_NULL;
     ctl_diagnosis_label(&text, row);
@@ -147,16 +133,20 @@ static json_t *tube_json(const struct wire_tube_row *row)
     return tube;
 }
 
-/* Percentiles cannot be merged. Their mean by runs keeps one tube of long jobs from hiding all. */
-static uint64_t mean_time_ms(const struct ctl_tubes *tubes, size_t which)
+/* Percentiles cannot be merged, so the cluster has those of its slowest tube. */
+static json_t *slowest_times_json(const struct ctl_tubes *tubes, enum dashboard_time kind)
 {
-    double sum = 0, runs = 0;
+    static const struct wire_tube_row none = {0};
+    const struct wire_tube_row *slowest = &none;
     for (const struct wire_tube_row *t = tubes->rows; t < tubes->rows + tubes->n; t++) {
-        double weight = time_ms(t, which) > 0 ? (double)ctl_tube_per_hour(t, t->activity.runs) : 0;
-        sum += weight * (double)time_ms(t, which);
-        runs += weight;
+        if (dashboard_percentiles_of(t, kind).p99_ms >
+            dashboard_percentiles_of(slowest, kind).p99_ms) {
+            slowest = t;
+        }
     }
-    return runs > 0 ? (uint64_t)(sum / runs + 0.5) : 0;
+    json_t *times = times_json(slowest, kind);
+    ctl_json_set(times, "tube", ctl_json_any_text(slowest->name));
+    return times;
 }
 
 static json_t *total_json(const struct ctl_tubes *tubes)
@@ -175,8 +165,8 @@ static json_t *total_json(const struct ctl_tubes *tubes)
     ctl_json_set_number(total, "oldest_due_ms", oldest_ms);
     ctl_json_set_number(total, "runs_per_hour", sums.activity.runs);
     ctl_json_set_number(total, "failures_per_hour", sums.activity.failures);
-    for (size_t i = 0; i < N_TIMES; i++) {
-        ctl_json_set_number(total, graphed_times[i], mean_time_ms(tubes, i));
+    for (enum dashboard_time kind = 0; kind < DASHBOARD_N_TIMES; kind++) {
+        ctl_json_set(total, time_keys[kind], slowest_times_json(tubes, kind));
     }
     return total;
 }
@@ -234,7 +224,6 @@ static void record(struct dashboard_overview *o)
     dashboard_history_begin(&o->of_tubes, o->read_ns / CB_NS_PER_S);
     dashboard_history_begin(&o->of_finished, o->read_ns / CB_NS_PER_S);
     dashboard_history_begin(&o->of_failures, o->read_ns / CB_NS_PER_S);
-    dashboard_history_begin(&o->of_times, o->read_ns / CB_NS_PER_S);
     for (const char *const *key = graphed_totals; *key != NULL; key++) {
         json_int_t value = json_integer_value(json_object_get(o->total, *key));
         dashboard_history_add(&o->of_totals, cb_span_str(*key), (uint64_t)value);
@@ -244,12 +233,9 @@ static void record(struct dashboard_overview *o)
         dashboard_history_add(&o->of_tubes, t->name, t->ready);
         dashboard_history_add(&o->of_finished, t->name, diagnosis_finished(t));
         dashboard_history_add(&o->of_failures, t->name, t->flow.failures);
-        for (size_t which = 0; which < N_TIMES && t->activity.window_ms > 0; which++) {
-            uint8_t name[CB_TUBE_NAME_MAX + 1];
-            dashboard_history_add(&o->of_times, time_series(t->name, which, name),
-                                  time_ms(t, which));
-        }
     }
+    dashboard_times_sample(&o->times, (int64_t)(o->read_ns / CB_NS_PER_S), o->tubes.rows,
+                           o->tubes.n);
     dashboard_events_sample(&o->events, (int64_t)(o->read_ns / CB_NS_PER_MS), o->tubes.rows,
                             o->tubes.n);
 }
@@ -306,6 +292,13 @@ uint64_t dashboard_overview_tick(struct dashboard_overview *o)
 
 /* ---- one page's part ---- */
 
+static void set_times(json_t *history, const struct dashboard_overview *o, struct cb_span tube)
+{
+    for (enum dashboard_time kind = 0; kind < DASHBOARD_N_TIMES; kind++) {
+        ctl_json_set(history, time_keys[kind], dashboard_times_json(&o->times, tube, kind));
+    }
+}
+
 static json_t *
 history_json(const struct dashboard_overview *o, const struct wire_tube_row *const *shown, size_t n)
 {
@@ -314,6 +307,7 @@ history_json(const struct dashboard_overview *o, const struct wire_tube_row *con
     for (const char *const *key = graphed_totals; *key != NULL; key++) {
         ctl_json_set(totals, *key, dashboard_history_json(&o->of_totals, cb_span_str(*key)));
     }
+    set_times(totals, o, cb_span_str(""));
     for (size_t i = 0; i < n; i++) {
         struct cb_span name = shown[i]->name;
         json_object_setn_new(tubes, (const char *)name.ptr, name.len,
@@ -328,11 +322,7 @@ static json_t *tube_history_json(const struct dashboard_overview *o, struct cb_s
     json_t *history =
         json_pack("{s:o,s:o}", "finished_per_min", dashboard_history_json(&o->of_finished, tube),
                   "failures_per_min", dashboard_history_json(&o->of_failures, tube));
-    for (size_t i = 0; i < N_TIMES; i++) {
-        uint8_t name[CB_TUBE_NAME_MAX + 1];
-        ctl_json_set(history, graphed_times[i],
-                     dashboard_history_json(&o->of_times, time_series(tube, i, name)));
-    }
+    set_times(history, o, tube);
     return history;
 }
 

@@ -10,6 +10,7 @@
 #include "ctl/client/ctl_expiry.h"
 #include "ctl/cmd/dashboard/dashboard_events.h"
 #include "ctl/cmd/dashboard/dashboard_history.h"
+#include "ctl/cmd/dashboard/dashboard_times.h"
 #include "ctl/jobs/ctl_queue.h"
 
 struct dashboard_schedules {
@@ -31,7 +32,7 @@ struct dashboard_overview {
     struct cb_buf error; /* of the last reading */
     uint64_t read_ns, took_ns, valid_until_ns;
     struct dashboard_history of_totals, of_tubes, of_finished, of_failures;
-    struct dashboard_history of_times; /* several series for each tube */
+    struct dashboard_times times;
     uint64_t probe_due_ns, listing_due_ns;
     struct dashboard_events events;
 };

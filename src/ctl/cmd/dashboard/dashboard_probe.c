@@ -18,6 +18,32 @@ int64_t dashboard_wall_offset_ms(void)
            (int64_t)CB_NS_PER_MS;
 }
 
+static bool is_silent(const struct ctl_member *m)
+{
+    return !m->alive && !m->is_loading;
+}
+
+static bool has_silent(const struct ctl_status *s, const char *name)
+{
+    bool found = false;
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        found |= is_silent(m) && name[0] != '\0' && strcmp(m->name, name) == 0;
+    }
+    return found;
+}
+
+static void name_silent(const struct ctl_status *s, struct cb_buf *text)
+{
+    unsigned n = 0;
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (is_silent(m)) {
+            cb_buf_printf(text, "%s%s", n++ > 0 ? ", " : " No reply came from ",
+                          m->name[0] != '\0' ? m->name : m->grpc);
+        }
+    }
+    cb_buf_append_str(text, n > 0 ? "." : "");
+}
+
 /* Returns a label, and writes only what this host has seen: it may be the one that is cut off. */
 static const char *describe_silence(const struct ctl_status *s, struct cb_buf *text)
 {
@@ -25,7 +51,7 @@ static const char *describe_silence(const struct ctl_status *s, struct cb_buf *t
     const struct ctl_member *hidden = ctl_status_hidden_leader(s, &witness);
     unsigned n_alive = 0;
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
-        n_alive += m->alive || m->is_loading;
+        n_alive += !is_silent(m);
     }
     if (hidden != NULL) {
         cb_buf_printf(text, "%s followed the leader %s, which did not reply to the dashboard.",
@@ -38,6 +64,7 @@ static const char *describe_silence(const struct ctl_status *s, struct cb_buf *t
         return "unreachable";
     }
     cb_buf_printf(text, "%u of %u nodes replied, and had no leader.", n_alive, s->n);
+    name_silent(s, text);
     return "no leader";
 }
 
@@ -50,11 +77,15 @@ bool dashboard_probe_leader(struct dashboard_events *all,
     struct ctl_status members;
     char name[CB_NODE_NAME_MAX + 1];
     const struct wire_status *s = ctl_leader_status(leader);
-    if (s != NULL && s->serving) {
-        (void)snprintf(name, sizeof(name), "%.*s", CTL_TEXT(s->name));
-        probe = (struct dashboard_probe){.leader = name, .term = s->term};
-    } else {
+    bool serves = s != NULL && s->serving;
+    bool is_in_doubt = !serves || (all->leader[0] != '\0' && s->term != all->term);
+    if (is_in_doubt) {
         ctl_leader_ask_members(leader, &members);
+    }
+    if (serves) {
+        (void)snprintf(name, sizeof(name), "%.*s", CTL_TEXT(s->name));
+        probe = (struct dashboard_probe){.leader = name, .term = s->term, .status = s};
+    } else {
         const struct ctl_member *m = ctl_status_leader(&members);
         if (m != NULL) {
             probe = (struct dashboard_probe){.leader = m->name, .term = m->term};
@@ -67,6 +98,7 @@ bool dashboard_probe_leader(struct dashboard_events *all,
         probe = (struct dashboard_probe){.label = "unreachable"};
         cb_buf_printf(&text, "The dashboard could not list the tubes: %.*s.", CTL_TEXT(error));
     }
+    probe.is_last_leader_silent = is_in_doubt && has_silent(&members, all->leader);
     cb_buf_append(&text, "", 1);
     probe.text = (const char *)text.base;
     dashboard_events_probe(all, dashboard_now_ms(), &probe);
@@ -104,7 +136,7 @@ void dashboard_probe_failures(struct dashboard_events *all, struct ctl_queue *q)
     if (e == NULL) {
         return;
     }
-    struct wire_job_query failed = ctl_queue_query(e->tube), retrying = failed;
+    struct wire_job_query failed = ctl_queue_query(e->name), retrying = failed;
     struct cb_buf jobs = CB_BUF_NULL;
     bool is_complete = true;
     failed.condition = CB_CONDITION_FAILED;

@@ -4,6 +4,7 @@
 // The file exports:
 //   id                    of its element
 //   isShown()             whether the address selects it
+//   needsPeriod           optional: it rests while the period is invalid
 //   enter()               optional: resets it for a new address
 //   query()               optional: returns arguments for the overview
 //   load(overview)        optional: requests further data
@@ -49,7 +50,7 @@ async function load() {
   const selected = () => JSON.stringify([view.name, view.tube, selectors()]);
   const wanted = selected();
   const isCurrent = () => wanted === selected();
-  const shown = shownViews();
+  const shown = shownViews().filter((v) => !(v.needsPeriod && view.periodProblem));
   const query = Object.assign({ tube: view.tube }, past.wantsHistory && { history: 1 }, ...shown.map((v) => v.query?.()));
   const overview = await api("GET", "overview", query);
   const data = isCurrent() && (await Promise.all(shown.map((v) => v.load?.(overview))));

@@ -28,7 +28,9 @@ export function remember({ total, tubes, chosen, history, read_ms: at, wall_offs
   past.samples = [...past.samples, { at, total, tubes: byName }].slice(-SAMPLES);
 }
 
-function livePoints(valueOf, most) {
+export const isLive = () => !past.history || $("range").value === "live";
+
+export function livePoints(valueOf, most) {
   return past.samples.slice(-most).flatMap((sample, i, all) => {
     const gap = sample.at - all[i - 1]?.at > GAP_MS ? [[(all[i - 1].at + sample.at) / 2, null, all[i - 1].at, sample.at]] : [];
     return [...gap, [sample.at, valueOf(sample)]];
@@ -38,7 +40,7 @@ function livePoints(valueOf, most) {
 // Returns [time, value] pairs, from this page's samples or from a series of the history that was read `at` that time.
 // A point that represents a period also has its start and its end.
 export function pointsOf(series, valueOf, most = SMALL_SAMPLES, at = past.history?.at) {
-  if (!past.history || $("range").value === "live") return livePoints(valueOf, most);
+  if (isLive()) return livePoints(valueOf, most);
   const { step_ms: step, since_ms: since } = past.history;
   const steps = (series ?? []).map((value, i, { length }) => {
     const start = (Math.floor(at / step) - (length - 1 - i)) * step;

@@ -25,7 +25,9 @@ export function updateAddress() {
   history.replaceState(null, "", linkTo(view.tube, { view: view.name, ...selectors(), job: view.job }));
   shownHash = location.hash;
   for (const link of document.querySelectorAll("a[data-view]")) {
-    link.href = linkTo("ofTube" in link.dataset ? view.tube : "", { view: link.dataset.view });
+    // Another list of jobs keeps the tube and the period, and the list's own tab clears them.
+    const keeps = "ofList" in link.dataset && hasPeriod() && link.dataset.view !== view.name;
+    link.href = linkTo(keeps || "ofTube" in link.dataset ? view.tube : "", { view: link.dataset.view, ...(keeps && period()) });
   }
 }
 

@@ -9,6 +9,7 @@ export const view = {
   kind: "", // of failures
   since: "", // these two select jobs by time, in Unix seconds that are both included
   until: "",
+  periodProblem: "", // while the period is invalid, no job is selected
   changes: 0, // counts the user's actions
   found: null, // the promise of that search's page, which is too costly to load every second
   job: null, // the id of the job that is open

@@ -6,7 +6,7 @@ import { api, refresh, view } from "./page_state.js";
 import { count, duration, number, time, timeOfDay, timeRange, visible } from "./page_text.js";
 
 const EVENTS_SHOWN = 50; // until "Show more"
-const TONES = { trouble: "weak", failures: "bad", pause: "notice", outage: "bad", leader: "notice", gap: "quiet", overflow: "weak" };
+const TONES = { trouble: "weak", failures: "bad", pause: "notice", outage: "bad", member: "weak", leader: "notice", gap: "quiet", overflow: "weak" };
 
 let shown = EVENTS_SHOWN;
 
@@ -22,24 +22,24 @@ function describeLength({ start_ms, end_ms, start_unseen, end_unseen, times }, n
 }
 
 function drawEvent(row, event, now) {
-  const { tube, start_ms, end_ms, jobs, slow_run_us, usual_run_us } = event;
+  const { tube, start_ms, end_ms, text_ms, jobs, slow_run_us, usual_run_us } = event;
   fill(row, {
     period: end_ms ? timeRange(start_ms, end_ms) : `${timeOfDay(start_ms)} to now`,
     length: describeLength(event, now),
-    tube: tube ?? "Cluster",
+    tube: tube ?? event.member ?? "Cluster",
     label: event.label,
+    moment: text_ms ? `At ${timeOfDay(text_ms).replace(timeOfDay(start_ms).slice(0, 11), "")}:` : "",
     text: visible(event.text),
     runs: slow_run_us ? `Runs took about ${duration(slow_run_us)}; their median had been ${duration(usual_run_us)}.` : "",
     failed: jobs?.failed ? "Failed jobs" : "",
     retrying: jobs?.retrying ? "Retrying jobs" : "",
+    finished: event.kind === "trouble" ? "Finished jobs" : "",
   });
   row.className = toneOf(event);
   row.dataset.kind = event.kind;
   if (tube) row.querySelector("a").href = linkTo(tube);
-  for (const name of ["failed", "retrying"].filter((key) => jobs?.[key])) {
-    const [since, until] = [jobs.since_ms, jobs.until_ms].map((ms) => Math.floor(ms / 1000));
-    row.querySelector(`.links .${name}`).href = linkTo(tube, { view: name, since, until });
-  }
+  const [since, until] = (jobs ? [jobs.since_ms, jobs.until_ms] : [start_ms, end_ms]).map((ms) => Math.floor(ms / 1000));
+  for (const link of row.querySelectorAll(".links a:not(:empty)")) link.href = linkTo(tube, { view: link.dataset.text, since, until });
 }
 
 function describeList({ since_ms, dropped }, n) {

@@ -39,6 +39,7 @@ const list = new JobList("failure-", (row, job) => {
 
 export default {
   id: "failures",
+  needsPeriod: true,
   isShown: () => view.name in TITLES,
   enter() {
     setText($("failures-title"), `${TITLES[view.name]}${view.tube && ` of ${view.tube}`}`);

@@ -97,6 +97,7 @@ $("finished-refresh").onclick = restart;
 
 export default {
   id: "finished",
+  needsPeriod: true,
   isShown: () => view.name === "finished",
   enter() {
     setText($("finished-note"), "");

@@ -1,10 +1,11 @@
 // The large graphs of the cluster or the open tube: runs, run time and wait by the time of day, with the events.
 
-import { $, drawRows, fill, setText } from "./page_draw.js";
+import { $, drawRows, setText } from "./page_draw.js";
 import { describeTime, drawSeries, past, pointsOf, topOf } from "./page_graphs.js";
 import { setReadout } from "./page_readout.js";
 import { api, view } from "./page_state.js";
-import { duration, number, timeOfDay } from "./page_text.js";
+import { duration, number, timeOfDay, timeRange } from "./page_text.js";
+import { timePoints } from "./page_times.js";
 import { toneOf } from "./view_events.js";
 
 const PERIOD_MIN_MS = 60000;
@@ -14,16 +15,12 @@ const EVENTS_NAMED = 4;
 const NEAR = 0.005; // of the period; the readout also names an event that is this close
 
 const milliseconds = (ms) => duration(ms * 1000);
-const timesOf = (kind) => ({
-  lines: [[`${kind}_p50_ms`, "median", "reserved"], [`${kind}_p99_ms`, "p99", "delayed"]],
-  format: milliseconds,
-  isTime: true,
-});
 // A line has a key, a name and a tone.
+const TIMES = { lines: [["p50", "median", "reserved"], ["p99", "p99", "delayed"]], format: milliseconds };
 const GRAPHS = [
   { id: "runs", title: "Runs/min", lines: [["finished_per_min", "finished", "good"], ["failures_per_min", "failed", "failed"]], format: number },
-  { id: "run-time", title: "Run time", ...timesOf("run") },
-  { id: "wait", title: "Wait", ...timesOf("wait") },
+  { id: "run-time", title: "Run time", kind: "run", ...TIMES },
+  { id: "wait", title: "Wait", kind: "wait", ...TIMES },
 ];
 
 let loaded = null; // {tube, at, events}
@@ -38,38 +35,45 @@ function load() {
   return loaded.events;
 }
 
-// An event of the cluster covers the graph, and one of a tube is a bar above it.
+// An event of the cluster covers the graph, and one of a tube or a member is a bar above it.
 function drawMarks(row, events, begin, period) {
   const x = (at) => Math.min(100, Math.max(0, (100 * (at - begin)) / period));
   for (const path of row.querySelectorAll(".mark")) {
     const own = events.filter((event) => path.classList.contains(toneOf(event)));
-    path.setAttribute("d", own.map(({ from, to, tube }) => `M${x(from)},0H${x(to)}V${tube ? 0.6 : 24}H${x(from)}Z`).join(""));
+    path.setAttribute("d", own.map(({ from, to, tube, member }) => `M${x(from)},0H${x(to)}V${tube || member ? 0.6 : 24}H${x(from)}Z`).join(""));
   }
 }
 
 function nameEvents(events, [at, , from = at, to = at], period) {
   const near = events.filter((event) => event.from <= to + NEAR * period && event.to >= from - NEAR * period);
-  const names = near.slice(0, EVENTS_NAMED).map(({ start_ms, tube, label }) => `${timeOfDay(start_ms).slice(11)} ${tube ?? "cluster"}: ${label}`);
+  const names = near.slice(0, EVENTS_NAMED).map(({ start_ms, tube, member, label }) => `${timeOfDay(start_ms).slice(11)} ${tube ?? member ?? "cluster"}: ${label}`);
   return near.length > EVENTS_NAMED ? [...names, `and ${number(near.length - EVENTS_NAMED)} more`] : names;
 }
 
-function drawGraph(row, { id, title, lines, format, isTime }, { total, chosen, chosen_history, read_ms }, allEvents) {
+function describeReading({ from, to, tube }) {
+  return `${timeRange(from + past.offset, to + past.offset)}${tube ? `, ${tube}` : ""}`;
+}
+
+function drawGraph(row, { id, title, lines, format, kind }, { total, chosen, chosen_history, read_ms }, allEvents) {
   const [now, history, at] = view.tube ? [chosen, chosen_history, read_ms] : [total, past.history?.total, past.history?.at];
   const figuresOf = (sample) => (view.tube ? sample.tubes.get(view.tube) : sample.total);
-  const series = lines.map(([key]) => pointsOf(history?.[key], (sample) => figuresOf(sample)?.[key], Infinity, at))
-    .map((points) => points.map(([time, value, ...rest]) => [time, isTime && !value ? null : value, ...rest])); // no run has no time
-  const points = series.reduce((a, b) => (b.length > a.length ? b : a));
-  const end = points.at(-1)[0];
-  const period = Math.max(PERIOD_MIN_MS, end - points[0][0]);
+  const runs = GRAPHS[0].lines.map(([key]) => pointsOf(history?.[key], (sample) => figuresOf(sample)?.[key], Infinity, at));
+  const longest = runs.reduce((a, b) => (b.length > a.length ? b : a));
+  const [begin, end] = [longest[0][0], longest.at(-1)[0]];
+  const period = Math.max(PERIOD_MIN_MS, end - begin);
+  const points = kind ? timePoints(kind, history?.[`${kind}_times`], figuresOf, begin, end) : longest;
+  const series = kind ? lines.map(([key]) => points.map(([time, reading]) => [time, reading?.[key]])) : runs;
   const top = topOf(series.flat());
   const events = allEvents
     .map((event) => ({ ...event, from: event.start_ms - past.offset, to: (event.end_ms ?? Infinity) - past.offset }))
     .filter(({ to }) => to >= end - period);
-  const [first, second] = lines.map(([key, name]) => `${format(now?.[key] ?? 0)} ${name}`);
   row.id = id;
-  fill(row, { title: `${title}${view.tube && ` of ${view.tube}`}`, first, second });
-  lines.forEach(([, , tone], i) => {
-    for (const element of ["g", "small"]) row.querySelectorAll(element)[i].setAttribute("class", tone);
+  setText(row.querySelector("h2"), view.tube ? `${title} of ${view.tube}` : `${title}${kind ? ", slowest tube" : ""}`);
+  lines.forEach(([key, name, tone], i) => {
+    const legend = row.querySelectorAll("small")[i];
+    legend.dataset.text = name;
+    setText(legend, `${format((kind ? now?.[`${kind}_times`][`${key}_ms`] : now?.[key]) ?? 0)} ${name}`);
+    for (const element of [legend, row.querySelectorAll("g")[i]]) element.setAttribute("class", tone);
     drawSeries(row.querySelectorAll("g")[i], series[i], period, top);
   });
   drawMarks(row, events, end - period, period);
@@ -80,7 +84,9 @@ function drawGraph(row, { id, title, lines, format, isTime }, { total, chosen, c
   setReadout(row.querySelector("figure"), title, points, period, (i) => {
     const values = lines.map(([, name], line) => [series[line].at(i - points.length)?.[1], name]).filter(([value]) => Number.isFinite(value));
     const text = values.map(([value, name]) => `${format(value)} ${name}`).join(", ");
-    return [describeTime(points[i]), text || "No data", ...nameEvents(events, points[i], period)];
+    const reading = kind && points[i][1];
+    const covered = reading ? [points[i][0], null, reading.from, reading.to] : points[i];
+    return [reading ? describeReading(reading) : describeTime(covered), text || "No data", ...nameEvents(events, covered, period)];
   });
 }
 

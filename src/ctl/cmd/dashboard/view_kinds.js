@@ -85,6 +85,7 @@ $("kinds-more").onclick = () => {
 
 export default {
   id: "kinds",
+  needsPeriod: true,
   isShown: () => view.name === "failed" || view.name === "retrying",
   enter() {
     // A click on a kind changes the address, but not the counts.

@@ -75,7 +75,9 @@ static void incident(int64_t at_ms, const char *name)
 static void probes(int64_t from_ms, int64_t to_ms, const char *leader, uint64_t term)
 {
     for (int64_t at_ms = from_ms; at_ms <= to_ms; at_ms += 2 * S) {
-        dashboard_events_probe(&all, at_ms, &(struct dashboard_probe){leader, term, "down", "."});
+        dashboard_events_probe(&all, at_ms,
+                               &(struct dashboard_probe){
+                                   .leader = leader, .term = term, .label = "down", .text = "."});
     }
 }
 
@@ -119,6 +121,7 @@ static void a_pause_is_an_event_of_its_own(void **state)
     assert_int_equal(list("a"), 2);
     check_event(0, "pause", 30 * S, MIN);
     check_event(1, "trouble", 0, -1);
+    assert_int_equal(json_integer_value(field(0, "text_ms")), 30 * S);
 }
 
 static void slow_runs_differ_from_a_flood(void **state)
@@ -236,6 +239,38 @@ static void a_suspended_dashboard_reports_no_outage(void **state)
     check_event(2, "gap", 10 * S, HOUR);
 }
 
+static void probe_members(int64_t from_ms, int64_t to_ms, const char *trouble)
+{
+    struct wire_member members[] = {{.name = cb_span_str("a")},
+                                    {.name = cb_span_str("b"), .trouble = cb_span_str(trouble)}};
+    const struct wire_status status = {.members = members, .n_members = 2};
+    for (int64_t at_ms = from_ms; at_ms <= to_ms; at_ms += 2 * S) {
+        dashboard_events_probe(&all, at_ms,
+                               &(struct dashboard_probe){.leader = "a", .status = &status});
+    }
+}
+
+static void an_unhealthy_member_is_an_event(void **state)
+{
+    (void)state;
+    probe_members(0, 10 * S, "");
+    probe_members(12 * S, MIN, "DOWN");
+    calm(MIN + 1);
+    assert_int_equal(list("any"), 1);
+    check_event(0, "member", 12 * S, -1);
+    probe_members(MIN + 2 * S, 2 * MIN, "BEHIND");
+    probe_members(2 * MIN + 2 * S, 10 * MIN, "");
+    probe_members(10 * MIN + 2 * S, 11 * MIN, "DOWN");
+    probe_members(HOUR, HOUR, "");
+    assert_int_equal(list(""), 3);
+    check_event(1, "member", 10 * MIN + 2 * S, 11 * MIN);
+    assert_true(json_is_true(field(1, "end_unseen")));
+    check_event(2, "member", 12 * S, 2 * MIN + 2 * S);
+    assert_string_equal(json_string_value(field(2, "member")), "b");
+    assert_true(json_is_null(field(2, "tube")));
+    assert_non_null(strstr(json_string_value(field(2, "text")), "DOWN"));
+}
+
 /* ---- failures ---- */
 
 static struct dashboard_failure jobs[1000];
@@ -320,6 +355,7 @@ int main(void)
         TEST(an_election_differs_from_an_outage),   TEST(a_suspended_dashboard_reports_no_outage),
         TEST(failures_span_their_bursts),           TEST(rare_failures_are_a_burst_too),
         TEST(unlisted_failures_stay_in_the_period), TEST(an_open_event_survives_an_overflow),
+        TEST(an_unhealthy_member_is_an_event),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
