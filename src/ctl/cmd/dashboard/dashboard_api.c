@@ -249,6 +249,9 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
     if (http_request_query_has_nul(r)) { /* a shorter search would select more jobs */
         return CB_FAIL(error, "the request has a NUL character; search for the text beside it");
     }
+    if (optional_arg(r, "since") != NULL || optional_arg(r, "until") != NULL) {
+        return CB_FAIL(error, "give the period as since_ms and until_ms, in Unix milliseconds");
+    }
     a->wants_history = http_request_query(r, "history") != NULL;
     a->allows_partial = http_request_query(r, "partial") != NULL;
     a->tube = arg(r, "tube", "");
@@ -302,6 +305,15 @@ static bool spans_tubes(const struct route *route, const struct dashboard_args *
 static bool is_action(const struct route *route)
 {
     return strcmp(route->method, "GET") != 0;
+}
+
+/* An action takes one job, one tube or a counted list, so it would ignore a narrower selection. */
+static bool ignores_selection(const struct route *route, const struct dashboard_args *a)
+{
+    bool is_narrow = a->grep != NULL || a->group != NULL || a->schedule != NULL || a->kind != 0 ||
+                     a->condition == CB_CONDITION_RETRYING;
+    return (is_action(route) && ctl_period_is_set(a->period)) ||
+           (route->answer == post_kick_buried && is_narrow);
 }
 
 /* Counting takes memory, and could displace the list that an admin is about to confirm. */
@@ -388,6 +400,13 @@ static unsigned answer_call(struct dashboard_args *a, struct jobs_move *move, st
     if (!read_args(a->call->request, a, body) ||
         (a->move != NULL && !read_move(a->call->request, a, body)) ||
         (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body))) {
+        return 400;
+    }
+    if (ignores_selection(route, a)) {
+        cb_buf_printf(body,
+                      "%s takes no such selection, so nothing was changed; pass the selection to "
+                      "a count such as retry-count, and its list to the action",
+                      route->name);
         return 400;
     }
     if (ctl_period_is_set(a->period) && a->condition == CB_CONDITION_NONE &&
