@@ -191,6 +191,27 @@ def a_bad_period_selects_nothing(options):
             page.find("#period-title").click()
 
 
+def an_open_period_shows_new_failures(options):
+    with Cluster(options, "open", nodes=1) as c, c.tool.using(c.via_nodes).dashboard() as url, Browser() as page:
+        page.get(f"{url}#mail?view=failed&since=1700000000")
+        page.sees("#failure-jobs-note", "period")
+        with c.client() as client:
+            client.use("mail")
+            night.fail(client, job := client.reserve_job(client.put(b"x"))[0], "Error")
+        page.sees("#failure-job-rows button", str(job))
+
+
+def kick_buried_refuses_a_selection(options):
+    with Cluster(options, "kick", nodes=1) as c, c.tool.using(c.via_nodes).dashboard() as url:
+        with c.client() as client:
+            client.use("mail")
+            night.fail(client, client.reserve_job(client.put(b"x"))[0], "Error")
+        for query in ({"until": 1}, {"condition": "failed", "until_ms": 1}, {"search": "y"}, {"group": "y"},
+                      {"condition": "retrying"}):
+            dashboard.call(url, "POST", "kick-buried", 400, tube="mail", **query)
+        equal(dashboard.call(url, "POST", "kick-buried", tube="mail"), {"kicked": 1}, "the reply without a selection")
+
+
 @contextlib.contextmanager
 def staged(options, **cluster):
     with Cluster(options, "night", start=False, **cluster) as c, Browser() as page:
@@ -230,4 +251,5 @@ def a_private_dashboard_has_no_events(options):
 
 if __name__ == "__main__":
     testing.main([a_bad_night, slow_runs_stay_at_their_time, a_bad_period_selects_nothing,
+                  an_open_period_shows_new_failures, kick_buried_refuses_a_selection,
                   unwatched_times_are_not_calm, a_private_dashboard_has_no_events])

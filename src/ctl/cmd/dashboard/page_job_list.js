@@ -9,6 +9,8 @@ import { api, view } from "./page_state.js";
 import { count, visible } from "./page_text.js";
 
 const JOBS_SHOWN = 25;
+const REST_MIN_MS = 3000;
+const REST_FACTOR = 20; // a narrowed list can read every job, so it rests this many times as long as it took
 
 // The server searches for a short time in each request, so that it can serve other pages meanwhile.
 export async function findJobs(name, query, most, isWanted) {
@@ -35,6 +37,7 @@ export function drawJobs(parent, template, jobs, drawRow) {
 export class JobList {
   #pages = [0]; // where each page begins, up to the one that is shown
   #next = 0; // where the page after that begins; 0: there is none
+  #restsUntil = 0; // `view.found` is reused until then
   note = ""; // for the prompts
 
   // The ids of the list's elements begin with `prefix`. A list that `isStill` loads only once, as a search does.
@@ -97,8 +100,13 @@ export class JobList {
   load(order = "oldest") {
     const query = { ...this.#selection(), order, from: this.#pages.at(-1) };
     if (!this.isStill && !view.grep && !view.kind && !view.schedule && !view.since && !view.until) return api("GET", this.request, query);
+    const began = performance.now();
+    if (view.found && (this.isStill || view.grep || began < this.#restsUntil)) return view.found;
     const isWanted = () => view.found === found;
-    const found = (view.found ??= findJobs(this.request, query, JOBS_SHOWN, isWanted).catch((error) => {
+    const found = (view.found = findJobs(this.request, query, JOBS_SHOWN, isWanted).then((page) => {
+      this.#restsUntil = performance.now() + Math.max(REST_MIN_MS, REST_FACTOR * (performance.now() - began));
+      return page;
+    }, (error) => {
       view.found = null;
       throw error;
     }));

@@ -22,7 +22,7 @@ function describeEmpty({ chosen }) {
 
 const list = new JobList("failure-", (row, job) => {
   const { attempts, cause, ago_ms, origin } = job.failure;
-  const when = job.failed_ms ? timeOfDay(job.failed_ms) : `${time(ago_ms)} ago`; // a list by time does not refresh
+  const when = job.failed_ms ? timeOfDay(job.failed_ms) : `${time(ago_ms)} ago`;
   const last = [CAUSES[cause], ago_ms && when].filter(Boolean).join(", ");
   const next = job.state === "delayed" ? `in ${time(job.left_ms)}` : "";
   fill(row, {
