@@ -16,6 +16,8 @@
 #define ELECTION_MS 10000           /* a shorter time without a leader is part of a leader change */
 #define LEAD_MAX_MS (5 * MINUTE_MS) /* limits how far a wait moves an event's start back */
 #define SLOW_FACTOR 5               /* runs that take this many times as long are mentioned */
+#define SETTLE_MS 20000             /* after an outage, the leader waits for workers to return */
+#define CLUSTER_SHARE 50            /* so many of each kind without a tube are always kept */
 #define FILTER_SIZE 4096
 
 #define FAILURE_SYMPTOMS (1U << SYMPTOM_FAILING | 1U << SYMPTOM_FAILED)
@@ -25,7 +27,7 @@ static const struct {
     int64_t merge_ms; /* an event that begins again within this time is the same one */
 } kinds[] = {
     [DASHBOARD_TROUBLE] = {"trouble", 30 * MINUTE_MS},
-    [DASHBOARD_FAILURES] = {"failures", 5 * MINUTE_MS}, /* its symptoms linger anyway */
+    [DASHBOARD_FAILURES] = {"failures", DASHBOARD_FAILURES_PAUSE_MS},
     [DASHBOARD_PAUSE] = {"pause", 5 * MINUTE_MS},
     [DASHBOARD_OUTAGE] = {"outage", MINUTE_MS},
     [DASHBOARD_LEADER] = {"leader", MINUTE_MS},
@@ -82,11 +84,17 @@ static struct dashboard_event *pool_latest(struct dashboard_event *pool, size_t 
     return latest;
 }
 
+/* Namespaces are not limited, so the smallest share could otherwise be a single event. */
+static uint32_t weight_of(const struct dashboard_event *e)
+{
+    return has_tube(e) || e->n_share > CLUSTER_SHARE ? e->n_share : 0;
+}
+
 /* The largest share gives way, and in it the tube with the most events. */
 static bool gives_way_to(const struct dashboard_event *a, const struct dashboard_event *b)
 {
-    if (a->n_share != b->n_share) {
-        return a->n_share > b->n_share;
+    if (weight_of(a) != weight_of(b)) {
+        return weight_of(a) > weight_of(b);
     }
     return a->n_key != b->n_key ? a->n_key > b->n_key : a->end_ms < b->end_ms;
 }
@@ -94,7 +102,8 @@ static bool gives_way_to(const struct dashboard_event *a, const struct dashboard
 static void end_event(struct dashboard_events *all, struct dashboard_event *open, int64_t end_ms)
 {
     struct dashboard_event event = pool_take(all->open, &all->n_open, open);
-    event.end_ms = end_ms;
+    event.end_ms = event.failures.is_dated ? event.failures.last_ms : end_ms;
+    event.failures.is_busy = false;
     if (all->n_ended == DASHBOARD_ENDED_MAX) {
         struct dashboard_event *first = all->ended;
         for (struct dashboard_event *e = all->ended; e < all->ended + all->n_ended; e++) {
@@ -106,28 +115,42 @@ static void end_event(struct dashboard_events *all, struct dashboard_event *open
     (void)pool_add(all->ended, &all->n_ended, &event);
 }
 
-/* Returns false if the open events of tubes are at their limit, and no share is larger than this
- * one would be. The event that gives way is dropped, and counts as overflow from then on. */
-static bool make_way(struct dashboard_events *all, uint64_t share)
+/* Returns false if the open events of tubes are at their limit, and none gives way. One does if its
+ * share is larger than this one would be, or if its jobs have waited far longer: an abandoned tube
+ * is in trouble forever. It counts as overflow from then on. */
+static bool make_way(struct dashboard_events *all, uint64_t share, uint64_t waited_ms)
 {
-    struct dashboard_event *largest = NULL;
+    struct dashboard_event *largest = NULL, *stalest = NULL;
     size_t n_of_tubes = 0, n_own = 0;
+    for (const struct dashboard_event *e = all->open; e < all->open + all->n_open; e++) {
+        n_own += e->share == share;
+    }
     for (struct dashboard_event *e = all->open; e < all->open + all->n_open; e++) {
         if (has_tube(e)) {
             n_of_tubes++;
-            n_own += e->share == share;
             bool is_larger = largest == NULL || e->n_share > largest->n_share ||
                              (e->n_share == largest->n_share && e->id > largest->id);
             largest = is_larger ? e : largest;
+            /* A share must not grow at the expense of a smaller one. */
+            bool may_yield = e->share == share || e->n_share > n_own;
+            if (may_yield && (stalest == NULL || e->waited_ms > stalest->waited_ms)) {
+                stalest = e;
+            }
         }
     }
     if (n_of_tubes < DASHBOARD_OPEN_MAX) {
         return true;
     }
-    if (largest == NULL || largest->n_share <= n_own + 1) {
+    CB_ASSERT(largest != NULL);
+    if (largest->n_share > n_own + 1) {
+        (void)pool_take(all->open, &all->n_open, largest);
+        return true;
+    }
+    if (stalest == NULL || stalest->waited_ms <= 2 * waited_ms + LEAD_MAX_MS) {
         return false;
     }
-    (void)pool_take(all->open, &all->n_open, largest);
+    stalest->is_end_unseen = true;
+    end_event(all, stalest, stalest->end_ms);
     return true;
 }
 
@@ -136,8 +159,8 @@ static uint64_t hash_of(enum dashboard_event_kind kind, struct cb_span name)
     return cb_hash_seeded(name.ptr, name.len, cb_hash_u64(kind + 1U));
 }
 
-/* Returns the open event of that kind and name, which it begins or resumes if necessary. Only a
- * tube's can be NULL. */
+/* Returns the open event of that kind and name, which it begins or resumes if necessary. A tube's
+ * needs `make_way` first. */
 static struct dashboard_event *open_event(struct dashboard_events *all,
                                           enum dashboard_event_kind kind,
                                           struct cb_span name,
@@ -145,7 +168,7 @@ static struct dashboard_event *open_event(struct dashboard_events *all,
 {
     uint64_t key = hash_of(kind, name), share = hash_of(kind, cb_namespace_of(name));
     struct dashboard_event *found = pool_latest(all->open, all->n_open, key);
-    if (found != NULL || (kind < DASHBOARD_OUTAGE && !make_way(all, share))) {
+    if (found != NULL) {
         return found;
     }
     struct dashboard_event event = {.key = key, .share = share, .kind = kind, .start_ms = start_ms};
@@ -232,6 +255,7 @@ note_leader(struct dashboard_events *all, int64_t now_ms, const struct dashboard
         }
         end_event(all, e, now_ms);
     }
+    all->settled_ms = all->is_down || is_new ? now_ms + SETTLE_MS : all->settled_ms;
     all->is_down = all->was_leader_silent = false;
     all->term = probe->term;
     PRINT(all->leader, "%s", probe->leader);
@@ -334,17 +358,18 @@ void dashboard_events_probe(struct dashboard_events *all,
 
 /* A tube's diagnosis also has the facts of its other events, so only a trouble quotes it. */
 static void
-describe(struct cb_buf *out, enum dashboard_event_kind kind, const struct wire_tube_row *t)
+describe(struct cb_buf *out, const struct dashboard_event *e, const struct wire_tube_row *t)
 {
     const struct wire_tube_progress *p = &t->progress;
-    if (kind == DASHBOARD_TROUBLE) {
+    uint64_t unusual = cb_excess(p->unusual_failures, e->failures.n_earlier);
+    if (e->kind == DASHBOARD_TROUBLE) {
         ctl_diagnosis_facts(out, t);
-    } else if (kind == DASHBOARD_PAUSE) {
+    } else if (e->kind == DASHBOARD_PAUSE) {
         cb_buf_printf(out, "The pause was set to last %s more.",
                       ctl_text_time(t->pause_left_ms).text);
-    } else if (p->unusual_failures > 0) {
-        cb_buf_printf(out, "%" PRIu32 " job%s had failed for good, which is unusually many.",
-                      p->unusual_failures, ctl_text_plural(p->unusual_failures));
+    } else if (unusual > 0) {
+        cb_buf_printf(out, "%" PRIu64 " job%s had failed for good, which is unusually many.",
+                      unusual, ctl_text_plural(unusual));
     } else if (p->first_failures > 0) {
         cb_buf_printf(out, "%" PRIu32 " of the latest %" PRIu64 " jobs had failed their first run.",
                       p->first_failures, (uint64_t)p->first_failures + p->finished);
@@ -375,7 +400,7 @@ static void explain(struct dashboard_event *e,
     }
     PRINT(e->label, "%.*s", CTL_TEXT(cb_buf_span(&text)));
     cb_buf_clear(&text);
-    describe(&text, e->kind, t);
+    describe(&text, e, t);
     const struct cb_span facts = cb_buf_span(&text);
     PRINT(e->text, "%.*s",
           CTL_TEXT(ctl_text_whole_characters(
@@ -383,12 +408,11 @@ static void explain(struct dashboard_event *e,
     cb_buf_fini(&text);
 }
 
-/* Returns for how long jobs had waited before that became trouble. */
-static int64_t lead_ms(const struct wire_tube_row *t, unsigned symptoms)
+/* Returns for how long jobs have waited, or 0 if these symptoms are not about waiting. */
+static uint64_t waited_ms_of(const struct wire_tube_row *t, unsigned symptoms)
 {
     bool waits = (symptoms & (1U << SYMPTOM_STALLED | 1U << SYMPTOM_BEHIND)) != 0;
-    uint64_t wait_ms = cb_min(diagnosis_backlog_age_ms(t), t->open_ms);
-    return waits && t->max_wait_ms == 0 ? (int64_t)cb_min(wait_ms, LEAD_MAX_MS) : 0;
+    return waits ? cb_min(diagnosis_backlog_age_ms(t), t->open_ms) : 0;
 }
 
 /* The percentiles cover up to ten minutes, so the median is still the usual one when trouble
@@ -405,9 +429,31 @@ static void note_run_time(struct dashboard_event *e, const struct wire_tube_row 
 /* In an overflow, it spares most tubes the search of the open events. */
 struct sample {
     int64_t now_ms;
-    uint64_t unlisted, refused_share;
+    uint64_t unlisted, refused_share, refused_wait_ms;
     bool may_be_open[FILTER_SIZE]; /* by key */
 };
+
+/* Returns whether the tube has an open event of that kind, or can get one. */
+static bool has_place(struct dashboard_events *all,
+                      struct sample *s,
+                      enum dashboard_event_kind kind,
+                      struct cb_span tube,
+                      uint64_t waited_ms)
+{
+    uint64_t key = hash_of(kind, tube), share = hash_of(kind, cb_namespace_of(tube));
+    if (s->may_be_open[key % FILTER_SIZE] && pool_latest(all->open, all->n_open, key) != NULL) {
+        return true;
+    }
+    if (share == s->refused_share && waited_ms >= s->refused_wait_ms) {
+        return false;
+    }
+    if (make_way(all, share, waited_ms)) {
+        return true;
+    }
+    s->refused_share = share;
+    s->refused_wait_ms = waited_ms;
+    return false;
+}
 
 static void note_tube(struct dashboard_events *all,
                       struct sample *s,
@@ -416,16 +462,22 @@ static void note_tube(struct dashboard_events *all,
                       unsigned symptoms)
 {
     int64_t now_ms = s->now_ms;
-    uint64_t share = hash_of(kind, cb_namespace_of(t->name));
-    struct dashboard_event *e = NULL;
-    if (share != s->refused_share || s->may_be_open[hash_of(kind, t->name) % FILTER_SIZE]) {
-        e = open_event(all, kind, t->name, now_ms - lead_ms(t, symptoms));
-    }
-    if (e == NULL) {
-        s->refused_share = share;
+    uint64_t waited_ms = waited_ms_of(t, symptoms);
+    if (!has_place(all, s, kind, t->name, waited_ms)) {
         s->unlisted++;
         return;
     }
+    /* Jobs wait for a while before that is trouble. */
+    int64_t lead_ms = t->max_wait_ms == 0 ? (int64_t)cb_min(waited_ms, LEAD_MAX_MS) : 0;
+    struct dashboard_event *e = open_event(all, kind, t->name, now_ms - lead_ms);
+    if (dashboard_failures_begin_again(&e->failures, now_ms, t)) {
+        const struct dashboard_failures sequel = dashboard_failures_sequel(&e->failures);
+        end_event(all, e, now_ms);
+        e = open_event(all, kind, t->name, now_ms);
+        CB_ASSERT(!e->failures.is_sampled);
+        e->failures = sequel;
+    }
+    e->waited_ms = waited_ms;
     if (e->text[0] == '\0') {
         e->is_start_unseen =
             !all->has_sampled || all->has_overflowed || now_ms - all->sampled_ms > SAMPLE_GAP_MS;
@@ -433,7 +485,7 @@ static void note_tube(struct dashboard_events *all,
     e->end_ms = now_ms;
     uint64_t severity = t->pause_left_ms;
     if (kind == DASHBOARD_FAILURES) {
-        dashboard_failures_sample(&e->failures, now_ms, t);
+        dashboard_failures_sample(&e->failures, now_ms, t, !e->is_start_unseen);
         severity = (uint64_t)t->progress.unusual_failures << 32 | t->progress.first_failures;
     } else if (kind == DASHBOARD_TROUBLE) {
         note_run_time(e, t);
@@ -477,7 +529,8 @@ void dashboard_events_sample(struct dashboard_events *all,
         note_overflow(all, now_ms, s.unlisted);
     }
     bool follows_gap = now_ms - all->sampled_ms > SAMPLE_GAP_MS;
-    for (size_t i = all->n_open; i-- > 0;) {
+    bool is_settling = !follows_gap && (all->is_down || now_ms < all->settled_ms);
+    for (size_t i = all->n_open; !is_settling && i-- > 0;) {
         struct dashboard_event *e = &all->open[i];
         if ((has_tube(e) || e->kind == DASHBOARD_OVERFLOW) && e->end_ms != now_ms) {
             e->is_end_unseen = follows_gap;
@@ -529,7 +582,7 @@ static json_t *event_json(const struct listed *l, int64_t offset_ms)
 {
     const struct dashboard_event *e = l->event;
     const struct dashboard_failures *f = &e->failures;
-    bool is_open = l->is_open && (!f->is_dated || f->continues);
+    bool is_open = l->is_open && (!f->is_dated || f->continues || f->is_busy);
     json_int_t start_ms = l->start_ms + offset_ms;
     json_int_t end_ms = (f->is_dated ? f->last_ms : e->end_ms) + offset_ms;
     json_t *event = json_pack(

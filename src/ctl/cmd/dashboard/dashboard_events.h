@@ -36,6 +36,7 @@ struct dashboard_event {
     int64_t text_ms;   /* the moment that the text describes, for a tube or a member */
     uint64_t severity; /* at that moment */
     uint64_t usual_run_us, slow_run_us;
+    uint64_t waited_ms; /* of its tube's jobs, at the last sample */
     struct dashboard_failures failures;
     char name[CB_TUBE_NAME_MAX + 1]; /* of its tube or member */
     char label[48], text[DASHBOARD_EVENT_TEXT_MAX];
@@ -58,6 +59,7 @@ struct dashboard_events {
     bool has_probed, has_sampled;
     bool has_overflowed; /* at the last sample */
     int64_t since_ms, probed_ms, sampled_ms;
+    int64_t settled_ms; /* after a time without a leader, symptoms can be missing until then */
     char leader[CB_NODE_NAME_MAX + 1]; /* that replied last */
     uint64_t term;
     bool was_leader_silent; /* since it replied last */

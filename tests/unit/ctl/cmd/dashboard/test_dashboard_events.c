@@ -17,6 +17,8 @@
 
 static struct dashboard_events all;
 static json_t *listed;
+static struct dashboard_failure jobs[1000];
+static size_t n_jobs;
 
 static int reset(void **state)
 {
@@ -24,6 +26,7 @@ static int reset(void **state)
     memset(&all, 0, sizeof(all));
     json_decref(listed);
     listed = NULL;
+    n_jobs = 0;
     return 0;
 }
 
@@ -202,7 +205,70 @@ static void an_open_event_survives_an_overflow(void **state)
     check_event(1, "trouble", 0, -1);
 }
 
+static struct wire_tube_row abandoned(const char *name, int64_t for_ms)
+{
+    return (struct wire_tube_row){.name = cb_span_str(name),
+                                  .ready = 1,
+                                  .open_ms = (uint64_t)for_ms,
+                                  .oldest_ready_ms = (uint64_t)for_ms};
+}
+
+static void abandoned_tubes_give_way_to_later_troubles(void **state)
+{
+    (void)state;
+    enum { N = DASHBOARD_OPEN_MAX + 50 };
+    static struct wire_tube_row tubes[N + 2];
+    static char names[N][8];
+    for (int64_t at_ms = HOUR; at_ms <= 3 * HOUR; at_ms += MIN) {
+        for (int i = 0; i < N; i++) {
+            (void)snprintf(names[i], sizeof(names[i]), "t%d", i);
+            tubes[i] = abandoned(names[i], at_ms + i);
+        }
+        tubes[N] = full("full");
+        tubes[N + 1] = abandoned("stalled", at_ms - 2 * HOUR + 2 * MIN);
+        dashboard_events_sample(&all, at_ms, tubes, at_ms < 2 * HOUR ? N : N + 2);
+    }
+    assert_int_equal(list("full"), 2); /* with the overflow */
+    check_event(0, "trouble", 2 * HOUR, -1);
+    assert_int_equal(list("stalled"), 2);
+    check_event(0, "trouble", 2 * HOUR - 2 * MIN, -1);
+    assert_int_equal(list(""), DASHBOARD_OPEN_MAX + 3);
+    assert_int_equal(all.last_id, DASHBOARD_OPEN_MAX + 3); /* the tubes do not take turns */
+}
+
 /* ---- the cluster ---- */
+
+static void many_namespaces_cannot_push_outages_out(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        probes(i * 5 * MIN, i * 5 * MIN + 20 * S, NULL, 0);
+        probes(i * 5 * MIN + 22 * S, (i + 1) * 5 * MIN - 2 * S, "a", 1);
+    }
+    for (int i = 1; i <= 2 * DASHBOARD_ENDED_MAX; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof(name), "n%d/a", i);
+        incident(i * HOUR, name);
+    }
+    assert_int_equal(list("none"), 3);
+}
+
+/* A new leader reports no stalled tube while the workers connect again. */
+static void an_outage_does_not_split_a_trouble(void **state)
+{
+    (void)state;
+    probes(0, 10 * S, "a", 1);
+    sample(10 * S, full("a"));
+    probes(12 * S, 30 * S, NULL, 0);
+    calm(31 * S);
+    probes(32 * S, 40 * S, "b", 2);
+    calm(40 * S);
+    sample(70 * S, full("a"));
+    calm(100 * S);
+    assert_int_equal(list("a"), 2);
+    check_event(1, "trouble", 10 * S, 100 * S);
+    assert_int_equal(json_integer_value(field(1, "times")), 1);
+}
 
 static void an_election_differs_from_an_outage(void **state)
 {
@@ -273,9 +339,6 @@ static void an_unhealthy_member_is_an_event(void **state)
 
 /* ---- failures ---- */
 
-static struct dashboard_failure jobs[1000];
-static size_t n_jobs;
-
 static void fail_jobs(int64_t from_ms, int64_t every_ms, int n)
 {
     for (int i = 0; i < n; i++) {
@@ -283,11 +346,21 @@ static void fail_jobs(int64_t from_ms, int64_t every_ms, int n)
     }
 }
 
+/* Counts the jobs that failed in the `window_ms` before `now_ms`. */
+static uint32_t count_jobs(int64_t now_ms, int64_t window_ms)
+{
+    uint32_t n = 0;
+    for (size_t i = 0; i < n_jobs; i++) {
+        n += jobs[i].at_ms <= now_ms && jobs[i].at_ms > now_ms - window_ms;
+    }
+    return n;
+}
+
 /* Takes a sample whose diagnosis covers the time since HOUR, and lists the jobs. */
 static void date(int64_t now_ms, bool is_complete)
 {
     sample(now_ms, (struct wire_tube_row){.name = cb_span_str("mail"),
-                                          .flow.failures = 1,
+                                          .flow.failures = count_jobs(now_ms, MIN),
                                           .progress = {.unusual_failures = 5,
                                                        .unusual_ms = (uint64_t)(now_ms - HOUR)}});
     assert_non_null(dashboard_events_undated(&all));
@@ -299,7 +372,6 @@ static void date(int64_t now_ms, bool is_complete)
 static void failures_span_their_bursts(void **state)
 {
     (void)state;
-    n_jobs = 0;
     fail_jobs(0, S, 50);              /* an earlier incident */
     fail_jobs(HOUR + 10 * S, S, 3);   /* single ones within the diagnosis's window */
     fail_jobs(HOUR + MIN, S / 2, 61); /* the deployment */
@@ -321,14 +393,16 @@ static void failures_span_their_bursts(void **state)
     date(HOUR + 5 * MIN + S, true);
     check_event(0, "failures", HOUR + MIN, HOUR + 93 * S);
     fail_jobs(HOUR + 6 * MIN, S, 20);
-    date(HOUR + 8 * MIN, true);
+    date(HOUR + 390 * S, true);
+    date(HOUR + 7 * MIN, true);
+    calm(HOUR + 8 * MIN);
+    list("");
     check_event(0, "failures", HOUR + MIN, HOUR + 6 * MIN + 19 * S);
 }
 
 static void rare_failures_are_a_burst_too(void **state)
 {
     (void)state;
-    n_jobs = 0;
     fail_jobs(2 * HOUR, S, 1);
     fail_jobs(20 * HOUR, 5 * MIN, 6);
     date(20 * HOUR + 26 * MIN, true);
@@ -338,10 +412,108 @@ static void rare_failures_are_a_burst_too(void **state)
 static void unlisted_failures_stay_in_the_period(void **state)
 {
     (void)state;
-    n_jobs = 0;
     fail_jobs(HOUR + MIN, 1, 1000);
     date(HOUR + 2 * MIN, false);
     assert_true(json_integer_value(field(0, "start_ms")) <= HOUR);
+}
+
+/* Takes a sample every 30 s. The symptom lasts from `from_ms` to `to_ms`, and covers the time since
+ * HOUR. A listing has only the first `n_listed` jobs, and is cut if `cut_ms` is not 0. */
+static void watch(int64_t from_ms, int64_t to_ms, size_t n_listed, int64_t cut_ms)
+{
+    static struct dashboard_failure found[sizeof(jobs) / sizeof(jobs[0])];
+    calm(from_ms - 30 * S);
+    for (int64_t now_ms = from_ms; now_ms <= to_ms; now_ms += 30 * S) {
+        sample(now_ms,
+               (struct wire_tube_row){
+                   .name = cb_span_str("mail"),
+                   .activity = {.window_ms = 5 * MIN, .failures = count_jobs(now_ms, 5 * MIN)},
+                   .flow.failures = count_jobs(now_ms, MIN),
+                   .progress = {.unusual_failures = count_jobs(now_ms, now_ms - HOUR),
+                                .unusual_ms = (uint64_t)(now_ms - HOUR)}});
+        for (int turn = 0; turn < 2 && dashboard_events_undated(&all) != NULL; turn++) {
+            int64_t listed_ms = now_ms + (turn + 1) * 2 * S;
+            size_t n = 0;
+            for (size_t i = 0; i < n_listed; i++) {
+                if (jobs[i].at_ms <= listed_ms && jobs[i].at_ms >= cut_ms) {
+                    found[n++] = jobs[i];
+                }
+            }
+            dashboard_failures_date(&dashboard_events_undated(&all)->failures, listed_ms, found, n,
+                                    cut_ms == 0);
+        }
+    }
+    calm(to_ms + 30 * S);
+}
+
+static void an_older_failure_does_not_replace_jobs_that_are_gone(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR + 10 * S, S, 1);
+    fail_jobs(HOUR + MIN, S, 180);
+    watch(HOUR + 80 * S, HOUR + 19 * MIN, 1, 0);
+    assert_int_equal(list(""), 1);
+    assert_in_range(json_integer_value(field(0, "start_ms")), HOUR + 30 * S, HOUR + MIN);
+    assert_in_range(json_integer_value(field(0, "end_ms")), HOUR + 3 * MIN, HOUR + 4 * MIN);
+}
+
+static void a_trickle_belongs_to_its_burst(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR + 40 * S, S, 1);
+    fail_jobs(HOUR + MIN, 10, 300);
+    fail_jobs(HOUR + 70 * S, 10 * S, 60);
+    fail_jobs(HOUR + 13 * MIN, S, 1);
+    watch(HOUR + 85 * S, HOUR + 26 * MIN, n_jobs, 0);
+    assert_int_equal(list(""), 1);
+    check_event(0, "failures", HOUR + MIN, HOUR + 11 * MIN);
+}
+
+static void usual_failures_do_not_prolong_an_event(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR - 10 * MIN + 7 * S, 15 * S, 160);
+    fail_jobs(HOUR + MIN, 10, 300);
+    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, 0);
+    assert_int_equal(list(""), 1);
+    assert_int_equal(json_integer_value(field(0, "start_ms")), HOUR + MIN);
+    assert_in_range(json_integer_value(field(0, "end_ms")), HOUR + MIN, HOUR + 150 * S);
+}
+
+static void a_slow_start_does_not_prolong_an_event(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR, 20 * S, 5);
+    fail_jobs(HOUR + 90 * S, S, 61);
+    fail_jobs(HOUR + 290 * S, S, 1);
+    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, 0);
+    assert_int_equal(list(""), 1);
+    check_event(0, "failures", HOUR, HOUR + 150 * S);
+}
+
+static void samples_date_the_start_of_a_cut_listing(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR + 10 * S, S, 1);
+    fail_jobs(HOUR + MIN, 20, 900);
+    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, HOUR + 70 * S);
+    assert_int_equal(list(""), 1);
+    assert_in_range(json_integer_value(field(0, "start_ms")), HOUR + 30 * S, HOUR + MIN);
+}
+
+/* The symptom outlasts the failures by 15 minutes. */
+static void deployments_merge_only_within_five_minutes(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR + MIN, S, 61);
+    fail_jobs(HOUR + 6 * MIN, S, 61);
+    fail_jobs(HOUR + 20 * MIN + 24 * S, S / 10, 71);
+    watch(HOUR + 85 * S, HOUR + 35 * MIN, n_jobs, 0);
+    assert_int_equal(list(""), 2);
+    check_event(0, "failures", HOUR + 20 * MIN + 24 * S, HOUR + 20 * MIN + 31 * S);
+    check_event(1, "failures", HOUR + MIN, HOUR + 7 * MIN);
+    assert_non_null(strstr(json_string_value(field(0, "text")), "71"));
+    assert_non_null(strstr(json_string_value(field(1, "text")), "122"));
 }
 
 #define TEST(name) cmocka_unit_test_teardown(name, reset)
@@ -349,13 +521,28 @@ static void unlisted_failures_stay_in_the_period(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(flaps_merge_and_incidents_do_not),     TEST(times_outside_the_samples_are_marked),
-        TEST(a_pause_is_an_event_of_its_own),       TEST(slow_runs_differ_from_a_flood),
-        TEST(one_tube_cannot_push_others_out),      TEST(many_tubes_cannot_push_others_out),
-        TEST(an_election_differs_from_an_outage),   TEST(a_suspended_dashboard_reports_no_outage),
-        TEST(failures_span_their_bursts),           TEST(rare_failures_are_a_burst_too),
-        TEST(unlisted_failures_stay_in_the_period), TEST(an_open_event_survives_an_overflow),
+        TEST(flaps_merge_and_incidents_do_not),
+        TEST(times_outside_the_samples_are_marked),
+        TEST(a_pause_is_an_event_of_its_own),
+        TEST(slow_runs_differ_from_a_flood),
+        TEST(one_tube_cannot_push_others_out),
+        TEST(many_tubes_cannot_push_others_out),
+        TEST(an_election_differs_from_an_outage),
+        TEST(a_suspended_dashboard_reports_no_outage),
+        TEST(failures_span_their_bursts),
+        TEST(rare_failures_are_a_burst_too),
+        TEST(unlisted_failures_stay_in_the_period),
+        TEST(an_open_event_survives_an_overflow),
         TEST(an_unhealthy_member_is_an_event),
+        TEST(abandoned_tubes_give_way_to_later_troubles),
+        TEST(many_namespaces_cannot_push_outages_out),
+        TEST(an_outage_does_not_split_a_trouble),
+        TEST(an_older_failure_does_not_replace_jobs_that_are_gone),
+        TEST(a_trickle_belongs_to_its_burst),
+        TEST(usual_failures_do_not_prolong_an_event),
+        TEST(a_slow_start_does_not_prolong_an_event),
+        TEST(samples_date_the_start_of_a_cut_listing),
+        TEST(deployments_merge_only_within_five_minutes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
