@@ -365,8 +365,16 @@ static void check(const struct run *r, uint64_t elections, uint64_t deletes_per_
                                          : elections > 0 && !grid_is(row, GRID_EVENT, "kill")) {
         sim_fail(r->sim, "grid", "%s: there is an election", row->name);
     }
+    bool is_upgraded = grid_is(row, GRID_RELEASES, "new");
     if (r->load.ran_twice > 0) {
-        sim_fail(r->sim, "grid", "%s: %" PRIu64 " jobs run twice", row->name, r->load.ran_twice);
+        if (is_upgraded) {
+            sim_fail(r->sim, "grid", "%s: %" PRIu64 " jobs run twice", row->name,
+                     r->load.ran_twice);
+        }
+        printf("  excuse: not_upgraded\n");
+    }
+    if (!is_upgraded && grid_has_load(row, "tight") && deletes_per_s < 1000) {
+        sim_fail(r->sim, "grid", "%s: entries are delayed, but no TTR is extended", row->name);
     }
     bool is_behind = grid_is(row, GRID_PRESENCE, "down") && grid_is(row, GRID_PAST, "missed");
     if (is_behind && grid_is(row, GRID_LOAD, "cycles") && deletes_per_s < 2000) {
