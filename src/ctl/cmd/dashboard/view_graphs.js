@@ -68,7 +68,7 @@ function drawGraph(row, { id, title, lines, format, kind }, { total, chosen, cho
     .map((event) => ({ ...event, from: event.start_ms - past.offset, to: (event.end_ms ?? Infinity) - past.offset }))
     .filter(({ to }) => to >= end - period);
   row.id = id;
-  setText(row.querySelector("h2"), view.tube ? `${title} of ${view.tube}` : `${title}${kind ? ", slowest tube" : ""}`);
+  setText(row.querySelector("h2"), view.tube ? `${title} of ${view.tube}` : `${title}${kind ? " (worst)" : ""}`);
   lines.forEach(([key, name, tone], i) => {
     const legend = row.querySelectorAll("small")[i];
     legend.dataset.text = name;
