@@ -586,15 +586,15 @@ static void check_conn(struct sim *s, const struct records *x, const struct bind
     struct result *results = results_of(s->answers, b, &n);
     size_t first = 0; /* that is not compared yet */
     bool follows_deadline_soon = false;
-    uint64_t granted = 0; /* the last job */
+    uint64_t granted = 0; /* the last job in the log's order, since a delete can overtake */
     for (size_t i = x->of_conn[b->number]; i != NO_RECORD; i = x->next[i]) {
         const struct hist_record *r = history_at(s->history, i);
         if (!is_in_log(r)) {
             continue;
         }
         s->counters.answers_compared++;
-        while (first < n && results[first].is_compared) {
-            first++;
+        for (; first < n && results[first].is_compared; first++) {
+            granted = results[first].outcome == JSM_RESERVED ? results[first].id : granted;
         }
         size_t at = place_of_result(s, r, results, first, n);
         if (s->options.has_early_delete && r->op == HIST_DELETE && r->result == HIST_OK &&
@@ -618,7 +618,6 @@ static void check_conn(struct sim *s, const struct records *x, const struct bind
         }
         struct result *e = &results[at];
         e->is_compared = true;
-        granted = e->outcome == JSM_RESERVED ? e->id : granted;
         if (!is_answer(r, e, follows_deadline_soon)) {
             sim_fail(s, "answer",
                      "connection %u: op %d was answered with result %d, id %" PRIu64
