@@ -6,6 +6,7 @@
 #define HEAP_CAP_MIN 8u
 /* Most heaps of a tube or a unique key never hold more. */
 #define HEAP_CAP_FIRST 2u
+#define CACHE_LINE 64
 
 void cb_heap_init(struct cb_heap *h, cb_heap_less_fn less, struct cb_account *account)
 {
@@ -65,11 +66,24 @@ static void sift_down(struct cb_heap *h, uint32_t pos)
     place(h, pos, n);
 }
 
+/* In a large heap each comparison misses the cache, so this loads the eight grandchildren of
+ * `child` and its sibling. A key is mostly in the node's cache line or in the one before. */
+static void prefetch_below(const struct cb_heap *h, uint32_t child)
+{
+    uint64_t first = UINT64_C(4) * child + 3;
+    for (uint64_t i = first; i < first + 8 && i < h->len; i++) {
+        __builtin_prefetch(h->nodes[i]);
+        __builtin_prefetch((const char *)h->nodes[i] - CACHE_LINE);
+    }
+    __asm__ volatile(""); /* gcc drops the calls of a function that only prefetches */
+}
+
 /* Fills the gap at `pos` with the lesser child, and so on; returns the leaf where the gap ends. The
  * last node nearly always belongs there, so this compares half as often as sifting it down. */
 static uint32_t sink_gap(struct cb_heap *h, uint32_t pos)
 {
     for (uint32_t child = 2 * pos + 1; child < h->len; child = 2 * pos + 1) {
+        prefetch_below(h, child);
         child += child + 1 < h->len && h->less(h->nodes[child + 1], h->nodes[child]);
         place(h, pos, h->nodes[child]);
         pos = child;
