@@ -164,7 +164,7 @@ static void describe_backlog(struct cb_buf *out, const struct wire_tube_row *t)
     uint64_t age_ms =
         diagnosis_backlog_age_ms(t) > 0 ? diagnosis_backlog_age_ms(t) : t->oldest_ready_ms;
     if (!diagnosis_is_late(t)) {
-        cb_buf_printf(out, " The oldest job has waited for %s%s.", ctl_text_time(age_ms).text,
+        cb_buf_printf(out, " The oldest ready job is %s old%s.", ctl_text_time(age_ms).text,
                       backlog_cause(t));
     } else if (backlog_cause(t)[0] != '\0') {
         cb_buf_printf(out, " It waits%s.", backlog_cause(t) + strlen(","));
@@ -230,7 +230,7 @@ static void describe_wait(struct cb_buf *out, const struct wire_tube_row *t, boo
                       s->id, s->reserves, failure != NULL ? failure : "it failed");
         break;
     case TUBE_NO_WORKERS:
-        cb_buf_printf(out, " No worker has taken a job for %s. %s",
+        cb_buf_printf(out, " Jobs have been ready for %s, and no worker has taken one. %s",
                       ctl_text_time(diagnosis_idle_ms(t)).text,
                       t->flow.quiet_ms != 0 ? "Workers served this tube before."
                                             : "No earlier run is known under this tube's name.");
@@ -416,7 +416,8 @@ static const struct wording *wording_of(const struct wire_tube_row *t)
         return ctl_tube_is_unwatched(t) ? &wordings[TUBE_NO_WORKERS] : &restart_watchers;
     }
     bool is_failing = symptom == SYMPTOM_FAILING || is_behind_by_failures(t, &d);
-    if (is_failing && t->progress.last_cause == CB_FAILURE_TTR) {
+    bool loops_by_ttr = d.state == TUBE_LOOPING && t->flow.suspect.cause == CB_FAILURE_TTR;
+    if (loops_by_ttr || (is_failing && t->progress.last_cause == CB_FAILURE_TTR)) {
         return &raise_ttr;
     }
     if (is_failing && d.state != TUBE_RETRYING && d.state != TUBE_FAILED) {

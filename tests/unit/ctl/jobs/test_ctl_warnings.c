@@ -460,6 +460,15 @@ static void a_hung_worker_is_not_taken_for_too_few(CB_UNUSED void **unused)
     jsm_script_destroy(s);
 }
 
+static void a_loop_of_timeouts_points_to_the_ttr(CB_UNUSED void **unused)
+{
+    struct wire_tube_row t = {
+        .ready = 1, .flow.suspect = {.role = WIRE_SUSPECT_LOOPS, .cause = CB_FAILURE_TTR}};
+    assert_true(advises(&t, "TTR"));
+    t.flow.suspect.cause = CB_FAILURE_RELEASE;
+    assert_true(advises(&t, "backoff"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -487,6 +496,7 @@ int main(void)
         cmocka_unit_test(an_overdue_run_is_a_notice_beside_live_workers),
         cmocka_unit_test(a_wait_that_is_never_trouble_points_to_max_wait),
         cmocka_unit_test(a_hung_worker_is_not_taken_for_too_few),
+        cmocka_unit_test(a_loop_of_timeouts_points_to_the_ttr),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     wire_tube_page_fini(&page);
