@@ -487,6 +487,9 @@ static void note_tube(struct dashboard_events *all,
     if (kind == DASHBOARD_FAILURES) {
         dashboard_failures_sample(&e->failures, now_ms, t, !e->is_start_unseen);
         severity = (uint64_t)t->progress.unusual_failures << 32 | t->progress.first_failures;
+        if (!dashboard_failures_are_ongoing(&e->failures)) {
+            return; /* the diagnosis also counts the usual failures since then */
+        }
     } else if (kind == DASHBOARD_TROUBLE) {
         note_run_time(e, t);
         severity = t->ready + diagnosis_backlog_age_ms(t);
@@ -502,6 +505,13 @@ static void note_overflow(struct dashboard_events *all, int64_t now_ms, uint64_t
     PRINT(e->label, "many tubes");
     PRINT(e->text, "Up to %" PRIu64 " more troubles or pauses of tubes are not listed.",
           e->severity);
+}
+
+static void want_listings(struct dashboard_event *pool, size_t n)
+{
+    for (struct dashboard_event *e = pool; e < pool + n; e++) {
+        e->failures.is_changed |= e->failures.continues || e->failures.is_followed;
+    }
 }
 
 void dashboard_events_sample(struct dashboard_events *all,
@@ -537,6 +547,8 @@ void dashboard_events_sample(struct dashboard_events *all,
             end_event(all, e, follows_gap ? e->end_ms : now_ms);
         }
     }
+    want_listings(all->open, all->n_open);
+    want_listings(all->ended, all->n_ended);
     all->has_sampled = true;
     all->has_overflowed = s.unlisted > 0;
     all->sampled_ms = now_ms;
@@ -549,8 +561,7 @@ most_overdue(struct dashboard_event *pool, size_t n, struct dashboard_event *fou
 {
     for (struct dashboard_event *e = pool; e < pool + n; e++) {
         const struct dashboard_failures *f = &e->failures;
-        if ((f->is_changed || f->continues) &&
-            (found == NULL || f->listed_ms < found->failures.listed_ms)) {
+        if (f->is_changed && (found == NULL || f->listed_ms < found->failures.listed_ms)) {
             found = e;
         }
     }
@@ -582,7 +593,7 @@ static json_t *event_json(const struct listed *l, int64_t offset_ms)
 {
     const struct dashboard_event *e = l->event;
     const struct dashboard_failures *f = &e->failures;
-    bool is_open = l->is_open && (!f->is_dated || f->continues || f->is_busy);
+    bool is_open = l->is_open && dashboard_failures_are_ongoing(f);
     json_int_t start_ms = l->start_ms + offset_ms;
     json_int_t end_ms = (f->is_dated ? f->last_ms : e->end_ms) + offset_ms;
     json_t *event = json_pack(
@@ -600,9 +611,12 @@ static json_t *event_json(const struct listed *l, int64_t offset_ms)
     if (e->kind == DASHBOARD_FAILURES) {
         json_int_t since_ms =
             f->is_dated ? start_ms - DASHBOARD_FAILURES_MARGIN_MS : f->earliest_ms + offset_ms;
+        json_int_t until_ms = f->is_dated ? dashboard_failures_until_ms(f) + offset_ms : end_ms;
+        json_t *until = is_open || f->has_retrying_jobs
+                            ? NULL
+                            : json_integer(until_ms + DASHBOARD_FAILURES_MARGIN_MS);
         ctl_json_set(event, "jobs",
-                     json_pack("{s:I,s:o?,s:b,s:b}", "since_ms", since_ms, "until_ms",
-                               is_open ? NULL : json_integer(end_ms + DASHBOARD_FAILURES_MARGIN_MS),
+                     json_pack("{s:I,s:o?,s:b,s:b}", "since_ms", since_ms, "until_ms", until,
                                "failed", f->has_failed_jobs || !f->is_dated, "retrying",
                                f->has_retrying_jobs));
     }

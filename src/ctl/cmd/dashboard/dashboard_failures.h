@@ -1,6 +1,6 @@
 /* Finds when a tube's unusual failures began and ended. A diagnosis begins after the first failures
- * and outlasts the last. So the period begins with the first burst of failed jobs, and lasts while
- * that burst continues or the samples count more failures than usual. A zeroed struct is empty.
+ * and outlasts the last. So the period grows from the densest failed jobs in both directions, while
+ * failures are more frequent than usual. A zeroed struct is empty.
  *
  * Owns:     nothing.
  * Threads:  one. */
@@ -18,22 +18,35 @@ struct dashboard_failures {
     int64_t earliest_ms, latest_ms; /* other failures did not cause the diagnosis */
     int64_t onset_ms;               /* a failure after this time caused it, if `has_onset` */
     int64_t busy_ms; /* the last sample with more failures than usual, if `was_busy` */
-    int64_t first_ms, last_ms, gap_ms, listed_ms; /* a longer gap ends a burst */
-    uint64_t usual_per_min;
+    int64_t first_ms, last_ms, listed_ms;
+    int64_t overrun_ms; /* the last failure of the period's jobs, if `has_overrun` */
+    int64_t retried_ms; /* the last listing in which one of them waited for a retry */
+    int64_t usual_gap_ms, dense_gap_ms; /* mean times between failures; 0: unknown */
+    uint64_t first_id, last_id;         /* span the period's jobs; 0: none was listed */
+    uint32_t peak_per_min;
     uint32_t n_unusual, n_earlier; /* of the diagnosis: all jobs, and those of earlier periods */
     bool is_sampled, has_onset, was_busy;
-    bool is_busy;    /* at the last sample */
-    bool is_sequel;  /* of another period within the same diagnosis */
-    bool is_dated;   /* `first_ms`, `last_ms` and `gap_ms` are valid */
-    bool continues;  /* the last one was recent at `listed_ms` */
-    bool is_changed; /* since `listed_ms` */
-    bool has_failed_jobs, has_retrying_jobs;
+    bool is_busy;     /* at the last sample */
+    bool is_sequel;   /* of another period within the same diagnosis */
+    bool is_dated;    /* `first_ms` and `last_ms` are valid */
+    bool continues;   /* the last one was recent at `listed_ms` */
+    bool is_followed; /* `retried_ms` was recent at `listed_ms` */
+    bool is_changed;  /* since `listed_ms` */
+    bool has_overrun; /* one of the period's jobs failed again after it */
+    bool has_failed_jobs;
+    bool has_retrying_jobs; /* at `listed_ms` */
 };
 
 struct dashboard_failure {
     int64_t at_ms;
+    uint64_t id;
     bool is_final;
 };
+
+/* Returns whether later failures may still belong to the period. */
+bool dashboard_failures_are_ongoing(const struct dashboard_failures *f);
+/* Returns the time of the last failure of a dated period's jobs. */
+int64_t dashboard_failures_until_ms(const struct dashboard_failures *f);
 
 /* Returns whether the sample has failures that are too late for this period. They then belong to
  * the period that `dashboard_failures_sequel` returns. */

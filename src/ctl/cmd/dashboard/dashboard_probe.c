@@ -124,6 +124,7 @@ static bool list_failures(struct ctl_queue *q,
         int64_t now_ms = dashboard_now_ms();
         for (uint32_t i = 0; ok && i < page.n_jobs; i++) {
             const struct dashboard_failure job = {now_ms - (int64_t)page.jobs[i].cause_ago_ms,
+                                                  page.jobs[i].id,
                                                   query.condition == CB_CONDITION_FAILED};
             cb_buf_append(jobs, &job, page.jobs[i].cause_ago_ms != 0 ? sizeof(job) : 0);
             has_recent |= page.jobs[i].cause_ago_ms != 0 && job.at_ms >= f->earliest_ms;

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
 #include "ctl/cmd/dashboard/dashboard_events.h"
 
@@ -342,7 +343,8 @@ static void an_unhealthy_member_is_an_event(void **state)
 static void fail_jobs(int64_t from_ms, int64_t every_ms, int n)
 {
     for (int i = 0; i < n; i++) {
-        jobs[n_jobs++] = (struct dashboard_failure){from_ms + i * every_ms, true};
+        jobs[n_jobs] = (struct dashboard_failure){from_ms + i * every_ms, n_jobs + 1, true};
+        n_jobs++;
     }
 }
 
@@ -516,6 +518,100 @@ static void deployments_merge_only_within_five_minutes(void **state)
     assert_non_null(strstr(json_string_value(field(1, "text")), "122"));
 }
 
+static void slow_failures_after_a_burst_belong_to_it(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR + MIN, S, 30);
+    fail_jobs(HOUR + 2 * MIN, 40 * S, 12);
+    watch(HOUR + 85 * S, HOUR + 25 * MIN, n_jobs, 0);
+    assert_int_equal(list(""), 1);
+    check_event(0, "failures", HOUR + MIN, HOUR + 2 * MIN + 440 * S);
+}
+
+static void a_small_group_before_a_pause_belongs_to_the_burst(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR + 30 * S, S, 7);
+    fail_jobs(HOUR + 70 * S, S / 2, 75);
+    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, 0);
+    assert_int_equal(list(""), 1);
+    check_event(0, "failures", HOUR + 30 * S, HOUR + 107 * S);
+}
+
+static void the_text_stays_after_the_end(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR + MIN, S, 61);
+    fail_jobs(HOUR + 4 * MIN, 2 * MIN, 5);
+    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, 0);
+    assert_int_equal(list(""), 1);
+    check_event(0, "failures", HOUR + MIN, HOUR + 2 * MIN);
+    assert_non_null(strstr(json_string_value(field(0, "text")), "61"));
+}
+
+/* Fails about `per_min` jobs a minute, at random times. */
+static void fail_at_random(int64_t from_ms, int64_t to_ms, uint64_t per_min, uint64_t seed)
+{
+    for (int64_t at_ms = from_ms; at_ms < to_ms; at_ms += S / 10) {
+        fail_jobs(at_ms, 0, cb_hash_u64(seed << 32 | (uint64_t)at_ms) % 600 < per_min);
+    }
+}
+
+static void random_usual_failures_hardly_move_an_event(void **state)
+{
+    enum { SEEDS = 100 };
+    const int64_t start_ms = HOUR + MIN, end_ms = HOUR + 4 * MIN;
+    for (uint64_t per_min = 3; per_min <= 12; per_min *= 2) {
+        int n_close = 0;
+        for (uint64_t seed = 0; seed < SEEDS; seed++) {
+            reset(state);
+            fail_at_random(HOUR - 5 * MIN, HOUR + 20 * MIN, per_min, seed);
+            fail_at_random(start_ms, end_ms, 120, SEEDS + seed);
+            watch(HOUR + 85 * S, HOUR + 19 * MIN, n_jobs, 0);
+            size_t n = list("");
+            int64_t early_ms = start_ms - json_integer_value(field(n - 1, "start_ms"));
+            int64_t late_ms = json_integer_value(field(n - 1, "end_ms")) - end_ms;
+            assert_true(early_ms > -5 * S && late_ms > -5 * S);
+            n_close += n == 1 && early_ms < 20 * S && late_ms < 20 * S;
+        }
+        assert_in_range(n_close, SEEDS * 8 / 10, SEEDS);
+    }
+}
+
+static json_t *selection_after(int64_t now_ms, const char *key)
+{
+    calm(now_ms);
+    struct dashboard_event *e = dashboard_events_undated(&all);
+    if (e != NULL) {
+        dashboard_failures_date(&e->failures, now_ms, jobs, n_jobs, true);
+    }
+    list("");
+    return json_object_get(field(0, "jobs"), key);
+}
+
+static void the_selection_follows_the_retries(void **state)
+{
+    (void)state;
+    fail_jobs(HOUR + MIN, S, 40);
+    for (size_t i = 0; i < n_jobs; i++) {
+        jobs[i].is_final = false;
+    }
+    watch(HOUR + 85 * S, HOUR + 3 * MIN, n_jobs, 0);
+    assert_true(json_is_null(selection_after(HOUR + 10 * MIN, "until_ms")));
+    assert_true(json_is_true(selection_after(HOUR + 11 * MIN, "retrying")));
+
+    n_jobs = 0; /* they run */
+    assert_true(json_is_false(selection_after(HOUR + 12 * MIN, "retrying")));
+    fail_jobs(HOUR + 12 * MIN, S, 40);
+    fail_jobs(HOUR + 13 * MIN, S, 1); /* another job */
+    assert_true(json_is_true(selection_after(HOUR + 14 * MIN, "failed")));
+    assert_int_equal(json_integer_value(selection_after(HOUR + 17 * MIN, "until_ms")),
+                     HOUR + 12 * MIN + 39 * S + DASHBOARD_FAILURES_MARGIN_MS);
+    check_event(0, "failures", HOUR + MIN, HOUR + 99 * S);
+    calm(HOUR + 18 * MIN);
+    assert_null(dashboard_events_undated(&all));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, reset)
 
 int main(void)
@@ -543,6 +639,11 @@ int main(void)
         TEST(a_slow_start_does_not_prolong_an_event),
         TEST(samples_date_the_start_of_a_cut_listing),
         TEST(deployments_merge_only_within_five_minutes),
+        TEST(slow_failures_after_a_burst_belong_to_it),
+        TEST(a_small_group_before_a_pause_belongs_to_the_burst),
+        TEST(the_text_stays_after_the_end),
+        TEST(random_usual_failures_hardly_move_an_event),
+        TEST(the_selection_follows_the_retries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
