@@ -615,10 +615,11 @@ static json_t *event_json(const struct listed *l, int64_t offset_ms)
         json_t *until = is_open || f->has_retrying_jobs
                             ? NULL
                             : json_integer(until_ms + DASHBOARD_FAILURES_MARGIN_MS);
+        /* The period is too wide until the first listing, which takes only seconds. */
+        bool offers_failed = f->has_failed_jobs || (f->is_listed && !f->is_dated);
         ctl_json_set(event, "jobs",
                      json_pack("{s:I,s:o?,s:b,s:b}", "since_ms", since_ms, "until_ms", until,
-                               "failed", f->has_failed_jobs || !f->is_dated, "retrying",
-                               f->has_retrying_jobs));
+                               "failed", offers_failed, "retrying", f->has_retrying_jobs));
     }
     if (e->usual_run_us > 0 && e->slow_run_us >= SLOW_FACTOR * e->usual_run_us) {
         ctl_json_set_number(event, "usual_run_us", e->usual_run_us);

@@ -243,6 +243,7 @@ void dashboard_failures_date(struct dashboard_failures *f,
 {
     size_t from = 0, to = n;
     f->listed_ms = now_ms;
+    f->is_listed = true;
     f->is_changed = false;
     cb_sort(jobs, n, sizeof(*jobs), by_time);
     while (from < to && jobs[from].at_ms < f->earliest_ms) {

@@ -31,6 +31,7 @@ struct dashboard_failures {
     bool is_dated;    /* `first_ms` and `last_ms` are valid */
     bool continues;   /* the last one was recent at `listed_ms` */
     bool is_followed; /* `retried_ms` was recent at `listed_ms` */
+    bool is_listed;   /* at least once */
     bool is_changed;  /* since `listed_ms` */
     bool has_overrun; /* one of the period's jobs failed again after it */
     bool has_failed_jobs;

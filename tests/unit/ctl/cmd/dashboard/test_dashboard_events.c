@@ -612,6 +612,16 @@ static void the_selection_follows_the_retries(void **state)
     assert_null(dashboard_events_undated(&all));
 }
 
+static void no_jobs_are_offered_before_the_first_listing(void **state)
+{
+    (void)state;
+    sample(HOUR,
+           (struct wire_tube_row){.name = cb_span_str("mail"), .progress.unusual_failures = 5});
+    assert_int_equal(list(""), 1);
+    assert_true(json_is_false(json_object_get(field(0, "jobs"), "failed")));
+    assert_true(json_is_true(selection_after(HOUR + 30 * S, "failed")));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, reset)
 
 int main(void)
@@ -644,6 +654,7 @@ int main(void)
         TEST(the_text_stays_after_the_end),
         TEST(random_usual_failures_hardly_move_an_event),
         TEST(the_selection_follows_the_retries),
+        TEST(no_jobs_are_offered_before_the_first_listing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
