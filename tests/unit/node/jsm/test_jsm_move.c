@@ -325,7 +325,8 @@ static void each_change_is_one_event(void **state)
                       "c1> reserve-job 1; c1> release 1 2 30");
     transfer(s, 1, "other");
     cb_buf_append(&text, "", 1);
-    assert_string_equal((const char *)text.base, "moved 4 60 ;moved 3 59 ;edited 2 30 ;moved 2 30 other;");
+    assert_string_equal((const char *)text.base,
+                        "moved 4 60 ;moved 3 59 ;edited 2 30 ;moved 2 30 other;");
     cb_buf_fini(&text);
     jsm_script_destroy(s);
 }
