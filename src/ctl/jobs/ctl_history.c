@@ -540,7 +540,8 @@ static void find_sole_holder(const struct ctl_history *h, struct ctl_history_sur
     for (unsigned i = 0; i < h->members.n; i++) {
         if (i != first && is_readable(h, i)) {
             others++;
-            bool has_gap = h->listed[i].complete_since_ms > from_ms;
+            /* Each member converts its times with its own reading of the wall clock. */
+            bool has_gap = h->listed[i].complete_since_ms + LAG_MAX_MS > from_ms;
             until_ms = cb_min(until_ms, has_gap ? oldest_ms(&h->listed[i]) : from_ms);
         }
     }
