@@ -63,7 +63,8 @@ def follows_the_trouble(page, n):
     for tab in "failed", "retrying", "finished":
         page.find(f"#tabs [data-view={tab}]").click()
         page.sees(f"#tabs [data-view={tab}][aria-current=page]", "")
-        equal(page.value("location.hash"), f"#{night.ORDERS}?view={tab}&since={start:.0f}&until={end:.0f}", "the address")
+        equal(page.value("location.hash"), f"#{night.ORDERS}?view={tab}&since={start:.0f}&until={end:.0f}",
+              "the address")
     page.get(f"http://{n.address}/#{night.ORDERS}")
     page.find("#tube-events").click()
     page.sees("#events-title", night.ORDERS)
@@ -134,7 +135,8 @@ def reads_the_graphs(page, n):
     page.sees("#readout", "finished")
     page.sees("#readout", "peak")
     page.get(f"http://{n.address}/#")
-    until("the cluster has its slowest tube's p99", 60, lambda: not page.texts("#tube-title") and page.texts("#run-time .top") == slowest)
+    until("the cluster has its slowest tube's p99", 60,
+          lambda: not page.texts("#tube-title") and page.texts("#run-time .top") == slowest)
     until("the outage's mark", 60, lambda: page.value("document.querySelector('#wait .mark.bad').getAttribute('d')"))
 
 
@@ -156,7 +158,8 @@ def slow_runs_stay_at_their_time(options):
     offset = overview["wall_offset_ms"] / 1000
     for segments in overview["chosen_history"]["run_times"], overview["history"]["total"]["run_times"]:
         slow = [(begin + offset, end + offset) for begin, end, _, _, _, p99_ms, *_ in segments if p99_ms > 5000]
-        check(slow and slow[0][0] < ended + 30 and slow[-1][1] < began + 380, f"{slow} for a run from {began} to {ended}")
+        check(slow and slow[0][0] < ended + 30 and slow[-1][1] < began + 380,
+              f"{slow} for a run from {began} to {ended}")
 
 
 def a_bad_period_selects_nothing(options):
@@ -187,7 +190,8 @@ def a_bad_period_selects_nothing(options):
             page.sees("#until-zone", zone)
             page.value("document.getElementById('until').focus()")
             page.press(*[Keys.ARROW_RIGHT] * 4, Keys.ARROW_UP)
-            until("the next minute", 10, lambda s=until_s: page.current_url.endswith(f"since=1793500000&until={s + 60}"))
+            until("the next minute", 10,
+                  lambda s=until_s: page.current_url.endswith(f"since=1793500000&until={s + 60}"))
             page.find("#period-title").click()
 
 

@@ -132,7 +132,8 @@ class Night:
             self.c.kill(killed := self.c.leader())
             self.await_leader()
         self.killed = killed
-        until("the dashboard finds it unhealthy", 60, lambda: list(self.wait(STEP_S)) and self.events("member"), every=0.5)
+        until("the dashboard finds it unhealthy", 60,
+              lambda: list(self.wait(STEP_S)) and self.events("member"), every=0.5)
         self.c.start(killed)
         self.c.wait_caught_up()
 
