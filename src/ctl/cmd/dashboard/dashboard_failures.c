@@ -46,7 +46,7 @@ bool dashboard_failures_are_ongoing(const struct dashboard_failures *f)
 
 int64_t dashboard_failures_until_ms(const struct dashboard_failures *f)
 {
-    return f->has_overrun ? later(f->last_ms, f->overrun_ms) : f->last_ms;
+    return later(f->last_ms, f->overrun_ms);
 }
 
 /* ---- samples ---- */
@@ -104,7 +104,7 @@ void dashboard_failures_sample(struct dashboard_failures *f,
         f->earliest_ms = now_ms - window_ms - BURST_SPACING_MS;
         f->usual_gap_ms = is_start_seen ? earlier_gap_ms(t) : INT64_MAX;
     }
-    f->peak_per_min = t->flow.failures > f->peak_per_min ? t->flow.failures : f->peak_per_min;
+    f->peak_per_min = (uint32_t)cb_max(f->peak_per_min, t->flow.failures);
     /* Without listed jobs, only the samples can show that rare failures continue. */
     f->is_busy = f->last_id != 0 ? exceeds_usual(f, t) : t->flow.failures > 0;
     if (f->is_busy) {
@@ -164,11 +164,12 @@ static int64_t move_edge(const struct dashboard_failures *f,
                          int64_t edge_ms,
                          struct reach r)
 {
+    const int64_t pause_ms = longest_pause_ms(f);
     int64_t passed = -r.surplus;
     for (size_t i = 0; i < n; i++) {
         int64_t at_ms = jobs[r.direction == FORWARD ? i : n - 1 - i].at_ms;
         int64_t distance_ms = (at_ms - edge_ms) * r.direction;
-        if (distance_ms > longest_pause_ms(f)) {
+        if (distance_ms > pause_ms) {
             break;
         }
         passed += distance_ms > 0;
@@ -223,8 +224,7 @@ static void note_own_jobs(struct dashboard_failures *f,
         f->first_id = f->last_id == 0 ? j->id : cb_min(f->first_id, j->id);
         f->last_id = cb_max(f->last_id, j->id);
         if (!is_within) {
-            f->overrun_ms = f->has_overrun ? later(f->overrun_ms, j->at_ms) : j->at_ms;
-            f->has_overrun = true;
+            f->overrun_ms = later(f->overrun_ms, j->at_ms);
         }
         f->has_failed_jobs |= j->is_final;
         f->has_retrying_jobs |= !j->is_final;
@@ -256,6 +256,7 @@ void dashboard_failures_date(struct dashboard_failures *f,
     /* Later listings can lack the first jobs, and must not move the start. */
     if (!f->is_dated) {
         find_start(f, causes, to - from, is_complete);
+        f->overrun_ms = f->last_ms;
     } else if (to - from >= SYMPTOM_JOBS) { /* the first failures may have been slower */
         (void)find_densest(f, causes, to - from, f->earliest_ms);
     }

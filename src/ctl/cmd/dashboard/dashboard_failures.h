@@ -19,21 +19,20 @@ struct dashboard_failures {
     int64_t onset_ms;               /* a failure after this time caused it, if `has_onset` */
     int64_t busy_ms; /* the last sample with more failures than usual, if `was_busy` */
     int64_t first_ms, last_ms, listed_ms;
-    int64_t overrun_ms; /* the last failure of the period's jobs, if `has_overrun` */
+    int64_t overrun_ms; /* the last failure of the period's jobs, if it is after `last_ms` */
     int64_t retried_ms; /* the last listing in which one of them waited for a retry */
-    int64_t usual_gap_ms, dense_gap_ms; /* mean times between failures; 0: unknown */
+    int64_t usual_gap_ms, dense_gap_ms; /* mean times between failures */
     uint64_t first_id, last_id;         /* span the period's jobs; 0: none was listed */
     uint32_t peak_per_min;
     uint32_t n_unusual, n_earlier; /* of the diagnosis: all jobs, and those of earlier periods */
     bool is_sampled, has_onset, was_busy;
     bool is_busy;     /* at the last sample */
     bool is_sequel;   /* of another period within the same diagnosis */
-    bool is_dated;    /* `first_ms` and `last_ms` are valid */
+    bool is_dated;    /* `first_ms`, `last_ms` and `overrun_ms` are valid */
     bool continues;   /* the last one was recent at `listed_ms` */
     bool is_followed; /* `retried_ms` was recent at `listed_ms` */
     bool is_listed;   /* at least once */
-    bool is_changed;  /* since `listed_ms` */
-    bool has_overrun; /* one of the period's jobs failed again after it */
+    bool is_changed;  /* possibly, since `listed_ms` */
     bool has_failed_jobs;
     bool has_retrying_jobs; /* at `listed_ms` */
 };
