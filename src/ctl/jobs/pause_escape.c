@@ -4,6 +4,8 @@
 
 #include "ctl/cli/ctl_text.h"
 
+#define SINGLE_READS_MAX 16 /* more tubes are cheaper to list than to ask for */
+
 enum pause { PAUSE_NONE, PAUSE_OF_TUBE, PAUSE_OF_GROUP, PAUSE_UNKNOWN };
 
 /* Returns true for a paused tube. Otherwise returns a pair: an object whose keys are the paused
@@ -25,13 +27,38 @@ static json_t *pauses_json(const struct ctl_tubes *one)
     return json_pack("[o,b]", names, has_more);
 }
 
-/* One request for each tube, because a selection can have a million groups. */
+/* Dead letters can come from 100,000 tubes. Keeps only those with a pause, and null for those
+ * whose paused groups still need a request. */
+static bool list_tubes(struct pause_escape *e, struct ctl_queue *q)
+{
+    struct ctl_tubes all = {0};
+    e->has_listed = ctl_queue_tubes(q, NULL, &all);
+    for (size_t i = 0; i < all.n; i++) {
+        const struct wire_tube_row *t = &all.rows[i];
+        if (t->pause_left_ms > 0 || t->groups.paused > 0) {
+            json_object_setn_new_nocheck(e->tubes, (const char *)t->name.ptr, t->name.len,
+                                         t->pause_left_ms > 0 ? json_true() : json_null());
+        }
+    }
+    ctl_tubes_fini(&all);
+    return e->has_listed;
+}
+
+/* At most one request for each tube, because a selection can have a million groups. Returns JSON's
+ * false for a tube without pauses that is known from the list. */
 static const json_t *read_pauses(struct pause_escape *e, struct ctl_queue *q, struct cb_span tube)
 {
+    if (!e->has_listed && json_object_size(e->tubes) >= SINGLE_READS_MAX && !list_tubes(e, q)) {
+        return NULL;
+    }
     json_t *pauses = json_object_getn(e->tubes, (const char *)tube.ptr, tube.len);
-    if (pauses != NULL) {
+    if (pauses == NULL && e->has_listed) {
+        return json_false();
+    }
+    if (pauses != NULL && !json_is_null(pauses)) {
         return pauses;
     }
+    pauses = NULL;
     char name[CB_TUBE_NAME_MAX + 1];
     struct ctl_tubes one = {0};
     (void)snprintf(name, sizeof(name), "%.*s", CTL_TEXT(tube));

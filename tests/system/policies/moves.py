@@ -7,6 +7,7 @@ log say, and what a failover, a backup and an older cluster make of them.
 
 import json
 import pathlib
+import re
 import time
 
 from cbtest import releases, testing
@@ -135,6 +136,24 @@ def no_job_leaves_a_pause_unnoticed(options):
         check_prompts(crowd[hidden], f"--group=g{hidden}")
 
 
+def pauses_of_many_origins_are_found(options):
+    """The tool asks for a few tubes one by one, and lists the tubes if there are more."""
+    with Cluster(options, "move-origins", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        tool("policy", "set", "old-*", "group=json:0", "max-attempts=1", "dead-letter=dead")
+        for n in range(60):
+            client.use(f"old-{n}")
+            job = client.put(b'["a"]')
+            client.release(client.reserve_job(job)[0], pri=stats(client, job, "pri")[0])
+        for n in 0, 30, 59:
+            tool("pause", f"old-{n}", "1h")
+        for n, group in (1, "a"), (40, "a"), (41, "b"):
+            tool("pause", f"old-{n}", "1h", f"--group={group}")
+        done = tool("redrive", "dead", "--to=new", "--json")
+        equal(json.loads(done.stdout), {"redriven": 60}, "the result")
+        equal(re.findall(r"\b(\d+) jobs?\b", done.stderr), ["3", "2"], "the jobs that leave paused tubes and groups")
+
+
 def check_restored(c):
     check("max-wait=5m debounce=3660d" in c.tool.text("policy", "export", c.via_nodes), "the policy is lost")
     with c.client() as client:
@@ -190,5 +209,5 @@ if __name__ == "__main__":
     p = testing.parser(__doc__)
     p.add_argument("--make", action="store_true")
     testing.main([by_id_on_both_routes, a_selection_prompts_and_skips, policies_limit_a_new_tube,
-                  no_job_leaves_a_pause_unnoticed, a_backup_holds_them, the_stored_backup_restores,
-                  an_older_cluster_refuses], testing.parse(p))
+                  no_job_leaves_a_pause_unnoticed, pauses_of_many_origins_are_found, a_backup_holds_them,
+                  the_stored_backup_restores, an_older_cluster_refuses], testing.parse(p))
