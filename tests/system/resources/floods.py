@@ -50,9 +50,9 @@ def remember_puts(c, count):
 
 
 def make_room(c, client, ids):
-    """A delete frees 180 bytes. Puts resume 6 MiB below the limit, and the last one can have added a table of 8 MiB."""
-    delete_many(client, ids[-90_000:])
-    del ids[-90_000:]
+    """A delete frees 190 bytes. Puts resume 6 MiB below the limit, and the last one can have added a table of 8 MiB."""
+    delete_many(client, ids[-95_000:])
+    del ids[-95_000:]
     until("room", 30, lambda: not c.status(c.leader())["problem"])
 
 
