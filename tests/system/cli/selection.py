@@ -45,7 +45,7 @@ ROWS = {
     "work": ("to-work -- ../run-once", [0], "{tube}"),
     "delete": ("{job}", [0], "deleted 1"),
     "kick": ("1", [0], "kicked 1"),
-    "move": ("1 --priority 5", [0], "moved 1"),
+    "move": ("{waiting} --priority 5", [0], "moved 1"),
     "bury": ("1", [0], "buried 1"),
     "pause": ("{tube} 0", [0], "resumed"),
     "clear": ("new --yes", [0], "deleted"),
@@ -117,7 +117,8 @@ class Site:
         client.use(tube)
         client.bury(client.reserve_job(client.put(tube.encode()))[0])
         client.use("new")
-        server = types.SimpleNamespace(tube=tube, proxy=proxy, client=client, job=client.put(b"x"), **facts)
+        job = client.put(b"x")
+        server = types.SimpleNamespace(tube=tube, proxy=proxy, client=client, job=job, waiting=job, **facts)
         if facts:
             server.id = client.body(int(client.ask("coolbeans-cluster", r"OK (\d+)")[1])).decode().split('"')[1]
         self.servers.append(server)
@@ -150,6 +151,8 @@ class Site:
         (self.dir / way).mkdir()
         server.client.use("to-work")
         server.client.put(server.tube.encode())
+        server.client.use("to-move")
+        server.waiting = server.client.put(b"to be moved")
         server.client.use("new")
         server.job = server.client.put(b"to be deleted")
         before = self.traces(but=server)
