@@ -27,38 +27,13 @@ static json_t *pauses_json(const struct ctl_tubes *one)
     return json_pack("[o,b]", names, has_more);
 }
 
-/* Dead letters can come from 100,000 tubes. Keeps only those with a pause, and null for those
- * whose paused groups still need a request. */
-static bool list_tubes(struct pause_escape *e, struct ctl_queue *q)
-{
-    struct ctl_tubes all = {0};
-    e->has_listed = ctl_queue_tubes(q, NULL, &all);
-    for (size_t i = 0; i < all.n; i++) {
-        const struct wire_tube_row *t = &all.rows[i];
-        if (t->pause_left_ms > 0 || t->groups.paused > 0) {
-            json_object_setn_new_nocheck(e->tubes, (const char *)t->name.ptr, t->name.len,
-                                         t->pause_left_ms > 0 ? json_true() : json_null());
-        }
-    }
-    ctl_tubes_fini(&all);
-    return e->has_listed;
-}
-
-/* At most one request for each tube, because a selection can have a million groups. Returns JSON's
- * false for a tube without pauses that is known from the list. */
+/* At most one request for each tube, because a selection can have a million groups. */
 static const json_t *read_pauses(struct pause_escape *e, struct ctl_queue *q, struct cb_span tube)
 {
-    if (!e->has_listed && json_object_size(e->tubes) >= SINGLE_READS_MAX && !list_tubes(e, q)) {
-        return NULL;
-    }
     json_t *pauses = json_object_getn(e->tubes, (const char *)tube.ptr, tube.len);
-    if (pauses == NULL && e->has_listed) {
-        return json_false();
-    }
-    if (pauses != NULL && !json_is_null(pauses)) {
+    if (pauses != NULL) {
         return pauses;
     }
-    pauses = NULL;
     char name[CB_TUBE_NAME_MAX + 1];
     struct ctl_tubes one = {0};
     (void)snprintf(name, sizeof(name), "%.*s", CTL_TEXT(tube));
@@ -96,6 +71,17 @@ bool pause_escape_add(struct pause_escape *e,
     if (e->tubes == NULL) {
         e->tubes = json_object();
     }
+    if (json_object_size(e->tubes) >= SINGLE_READS_MAX) {
+        if (e->all.n_pages == 0 && !ctl_queue_tubes(q, NULL, &e->all)) {
+            return false;
+        }
+        /* The list has the number of a tube's paused groups, but not their names. */
+        const struct wire_tube_row *row = ctl_tubes_find(&e->all, from);
+        if (row == NULL || row->pause_left_ms > 0 || row->groups.paused == 0) {
+            e->of_tube += row != NULL && row->pause_left_ms > 0;
+            return true;
+        }
+    }
     const json_t *pauses = read_pauses(e, q, from);
     if (pauses == NULL) {
         return false;
@@ -130,4 +116,5 @@ void pause_escape_fini(struct pause_escape *e)
 {
     json_decref(e->tubes);
     e->tubes = NULL;
+    ctl_tubes_fini(&e->all);
 }

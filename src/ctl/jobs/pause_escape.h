@@ -16,7 +16,7 @@ struct pause_escape {
     uint64_t of_tube, of_group;
     uint64_t unsure; /* their tube has more paused groups than the leader lists */
     json_t *tubes;
-    bool has_listed; /* a tube that is not in `tubes` has no pause */
+    struct ctl_tubes all; /* listed once the jobs have come from many tubes */
 };
 
 /* Counts the job if its tube or its group is paused in `from`. A pause in `to` makes no
