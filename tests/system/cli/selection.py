@@ -74,7 +74,7 @@ ROWS = {
     "upgrade-plan": ("", [0], "stop-safely {member}"),
     "compact": ("", [0], "{member}: compacted"),
     "backup": ("saved --json", [0], '"source_cluster":"{id}"'),
-    "verify": ("../saved", [0], "2 jobs"),
+    "verify": ("../saved", [0], "3 jobs"),
     "restore": ("../saved --tube new", [0], "restored 1"),
     "recover": ("--data-dir missing", [1], "missing"),
     "set-aside": ("n1 --data-dir missing", [0], "missing"),
@@ -116,9 +116,11 @@ class Site:
         client = connect(proxy)
         client.use(tube)
         client.bury(client.reserve_job(client.put(tube.encode()))[0])
+        client.use("to-move")
+        waiting = client.put(b"to be moved")
         client.use("new")
         job = client.put(b"x")
-        server = types.SimpleNamespace(tube=tube, proxy=proxy, client=client, job=job, waiting=job, **facts)
+        server = types.SimpleNamespace(tube=tube, proxy=proxy, client=client, job=job, waiting=waiting, **facts)
         if facts:
             server.id = client.body(int(client.ask("coolbeans-cluster", r"OK (\d+)")[1])).decode().split('"')[1]
         self.servers.append(server)
@@ -151,8 +153,6 @@ class Site:
         (self.dir / way).mkdir()
         server.client.use("to-work")
         server.client.put(server.tube.encode())
-        server.client.use("to-move")
-        server.waiting = server.client.put(b"to be moved")
         server.client.use("new")
         server.job = server.client.put(b"to be deleted")
         before = self.traces(but=server)
