@@ -39,9 +39,11 @@ uint32_t ctl_failure_body_bytes(const struct wire_tube_row *tube)
 
 struct cb_span ctl_failure_owner(const struct wire_job_row *job, const char *listed_tube)
 {
-    return job->origin.len > 0 && job->condition == CB_CONDITION_FAILED ? job->origin
-           : job->tube.len > 0                                          ? job->tube
-                                                                        : cb_span_str(listed_tube);
+    /* The state decides, because a leader of 0.3.0 sends no condition. */
+    if (job->origin.len > 0 && (job->state == CB_STATE_READY || job->state == CB_STATE_BURIED)) {
+        return job->origin;
+    }
+    return job->tube.len > 0 ? job->tube : cb_span_str(listed_tube);
 }
 
 struct ctl_failure ctl_failure_of(const struct wire_job_row *job)

@@ -343,7 +343,11 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
     struct wire_job_query query = ctl_queue_query(job->tube);
     struct wire_job_page page = {0};
     query.from = job->row.id;
-    bool ok = ctl_queue_page(q, query, 1, &page);
+    /* A dead letter that has left the namespace appears to be in its origin, which does not list
+     * it. Other jobs are read from their tube, because a leader before 0.5.0 cannot find an id. */
+    bool has_left = job->row.origin.len > 0 && cb_span_eq(job->row.origin, cb_span_str(job->tube));
+    const struct wire_job_query by_id = {.id = job->row.id};
+    bool ok = ctl_queue_page(q, has_left ? by_id : query, 1, &page);
     /* Another count of reserves means another holder than the one of the state that was read. */
     if (ok && page.n_jobs > 0 && page.jobs[0].id == job->row.id &&
         page.jobs[0].reserves == job->row.reserves) {

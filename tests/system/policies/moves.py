@@ -154,6 +154,18 @@ def pauses_of_many_origins_are_found(options):
         equal(re.findall(r"\b(\d+) jobs?\b", done.stderr), ["3", "2"], "the jobs that leave paused tubes and groups")
 
 
+def a_dead_letter_outside_the_namespace_has_its_group(options):
+    with Cluster(options, "move-outside", nodes=1) as c, c.client() as client:
+        c.tool("policy", "set", "shop/old", "group=json:0", "max-attempts=1", "dead-letter=outside", c.via_nodes)
+        client.use("shop/old")
+        job = client.put(b'["a"]')
+        client.release(client.reserve_job(job)[0], pri=stats(client, job, "pri")[0])
+        tool = c.tool.using(c.via_nodes, "--namespace=shop")
+        equal(tool.json("show", job).get("group"), "a", "the group")
+        tool("pause", "old", "1h", "--group=a")
+        check("warning" in tool("redrive", f"--id={job}", "--to=new").stderr, "the paused group went unnoticed")
+
+
 def check_restored(c):
     check("max-wait=5m debounce=3660d" in c.tool.text("policy", "export", c.via_nodes), "the policy is lost")
     with c.client() as client:
@@ -209,5 +221,6 @@ if __name__ == "__main__":
     p = testing.parser(__doc__)
     p.add_argument("--make", action="store_true")
     testing.main([by_id_on_both_routes, a_selection_prompts_and_skips, policies_limit_a_new_tube,
-                  no_job_leaves_a_pause_unnoticed, pauses_of_many_origins_are_found, a_backup_holds_them,
+                  no_job_leaves_a_pause_unnoticed, pauses_of_many_origins_are_found,
+                  a_dead_letter_outside_the_namespace_has_its_group, a_backup_holds_them,
                   the_stored_backup_restores, an_older_cluster_refuses], testing.parse(p))

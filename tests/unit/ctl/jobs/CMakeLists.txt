@@ -1,5 +1,6 @@
 cb_test(test_ctl_body SOURCES test_ctl_body.c LINK ctl_jobs)
 cb_test(test_ctl_diagnosis SOURCES test_ctl_diagnosis.c LINK nd_jobs ctl_jobs cb_test_jsm)
+cb_test(test_ctl_failure SOURCES test_ctl_failure.c LINK ctl_jobs)
 cb_test(test_ctl_filter SOURCES test_ctl_filter.c LINK ctl_jobs)
 cb_test(test_ctl_payload SOURCES test_ctl_payload.c LINK ctl_jobs)
 cb_test(test_ctl_warnings SOURCES test_ctl_warnings.c LINK nd_jobs ctl_jobs cb_test_jsm)
