@@ -25,6 +25,10 @@ def stats(client, job, *keys):
     return [found[key] for key in keys]
 
 
+def fail(client, job):
+    client.release(client.reserve_job(job)[0], pri=stats(client, job, "pri")[0])
+
+
 def check_due(client, job, seconds):
     left = client.stats_job(job)["time-left"]
     check(seconds - 120 < left <= seconds, f"job {job} is due in {left} s, not {seconds}")
@@ -113,7 +117,7 @@ def no_job_leaves_a_pause_unnoticed(options):
         buried, dead, unpaused = put("old", "a"), put("old", "a"), put("old", "b")
         for job in buried, unpaused:
             client.bury(client.reserve_job(job)[0])
-        client.release(client.reserve_job(dead)[0], pri=stats(client, dead, "pri")[0])
+        fail(client, dead)
         held, stopped = put("old", "a"), put("stopped", "b")
         put("old", "b")
         tool("pause", "old", "1h", "--group=a")
@@ -144,7 +148,7 @@ def pauses_of_many_origins_are_found(options):
         for n in range(60):
             client.use(f"old-{n}")
             job = client.put(b'["a"]')
-            client.release(client.reserve_job(job)[0], pri=stats(client, job, "pri")[0])
+            fail(client, job)
         for n in 0, 30, 59:
             tool("pause", f"old-{n}", "1h")
         for n, group in (1, "a"), (40, "a"), (41, "b"):
@@ -159,7 +163,7 @@ def a_dead_letter_outside_the_namespace_has_its_group(options):
         c.tool("policy", "set", "shop/old", "group=json:0", "max-attempts=1", "dead-letter=outside", c.via_nodes)
         client.use("shop/old")
         job = client.put(b'["a"]')
-        client.release(client.reserve_job(job)[0], pri=stats(client, job, "pri")[0])
+        fail(client, job)
         tool = c.tool.using(c.via_nodes, "--namespace=shop")
         equal(tool.json("show", job).get("group"), "a", "the group")
         tool("pause", "old", "1h", "--group=a")
