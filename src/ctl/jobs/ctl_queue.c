@@ -338,19 +338,25 @@ static struct cb_span keep(uint8_t to[static CB_ADDRESS_MAX], struct cb_span add
                            : CB_SPAN_NULL;
 }
 
+static bool starts_with(const struct wire_job_page *page, const struct ctl_job *job)
+{
+    return page->n_jobs > 0 && page->jobs[0].id == job->row.id;
+}
+
 bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
 {
     struct wire_job_query query = ctl_queue_query(job->tube);
     struct wire_job_page page = {0};
     query.from = job->row.id;
+    bool ok = ctl_queue_page(q, query, 1, &page);
     /* A dead letter that has left the namespace appears to be in its origin, which does not list
-     * it. Other jobs are read from their tube, because a leader before 0.5.0 cannot find an id. */
-    bool has_left = job->row.origin.len > 0 && cb_span_eq(job->row.origin, cb_span_str(job->tube));
-    const struct wire_job_query by_id = {.id = job->row.id};
-    bool ok = ctl_queue_page(q, has_left ? by_id : query, 1, &page);
+     * it. The tube is asked first, because a leader before 0.5.0 cannot find an id. */
+    if (ok && !starts_with(&page, job) && cb_span_eq(job->row.origin, cb_span_str(job->tube))) {
+        ok = ctl_queue_page(q, (struct wire_job_query){.id = job->row.id}, 1, &page);
+    }
+    bool is_listed = ok && starts_with(&page, job);
     /* Another count of reserves means another holder than the one of the state that was read. */
-    if (ok && page.n_jobs > 0 && page.jobs[0].id == job->row.id &&
-        page.jobs[0].reserves == job->row.reserves) {
+    if (is_listed && page.jobs[0].reserves == job->row.reserves) {
         job->row.holder = keep(job->holder, page.jobs[0].holder);
         job->row.holder_host = keep(job->holder_host, page.jobs[0].holder_host);
         job->row.holder_proxy = keep(job->holder_proxy, page.jobs[0].holder_proxy);
@@ -360,7 +366,7 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
         job->row.revision = page.jobs[0].revision;
         job->row.edits = page.jobs[0].edits;
     }
-    if (ok && page.n_jobs > 0 && page.jobs[0].id == job->row.id && page.jobs[0].group.len > 0) {
+    if (is_listed && page.jobs[0].group.len > 0) {
         query.group_len = cb_group_name(page.jobs[0].group, query.group).len;
         ok = ctl_queue_group(q, &query, &job->group);
         job->row.group = job->group.name = cb_group_name(page.jobs[0].group, job->group_name);

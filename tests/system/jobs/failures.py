@@ -146,6 +146,24 @@ def old_leader(options):
         equal([(t["failed"], t["retrying"]) for t in tool.json("tubes")["tubes"]], [(None, None)], "the same in JSON")
 
 
+@releases.needs("0.3.0")
+def a_dead_letter_back_in_its_origin_has_a_holder(options):
+    c = Cluster(options, "returned", nodes=1)
+    c.bins["n1"] = releases.programs(options, "0.3.0")
+    with c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        client.use("a")
+        job = client.put(b"")
+        for tube, dead_letter in ("a", "b"), ("b", "a"):
+            tool("policy", "set", tube, "max-attempts=1", f"dead-letter={dead_letter}")
+            client.release(client.reserve_job(job)[0])
+            tool("policy", "set", tube, "dead-letter=none")
+        client.reserve_job(job)
+        shown = tool.json("show", job)
+        equal((shown["tube"], shown["origin"]), ("a", "a"), "the tube and the origin")
+        equal(shown["holder"], "{}:{}".format(*client.sock.getsockname()), "the holder")
+
+
 def workers(options):
     with Cluster(options, "workers", nodes=1, proxies=2) as c, contextlib.ExitStack() as stack:
         tool = c.tool.using(c.via_nodes)
@@ -170,4 +188,4 @@ def workers(options):
 
 
 if __name__ == "__main__":
-    testing.main([frameworks, shared_dead_letters, old_leader, workers])
+    testing.main([frameworks, shared_dead_letters, old_leader, a_dead_letter_back_in_its_origin_has_a_holder, workers])
