@@ -55,7 +55,7 @@ struct listing {
     struct ctl_action *action;
     const struct ctl_selection *selection;
     struct ctl_queue *queue;
-    bool is_in_namespace, has_failed;
+    bool has_failed;
     struct ctl_policies policies; /* only for a selection by time */
 };
 
@@ -84,8 +84,8 @@ static void choose(void *data, const struct wire_job_row *job)
     const struct ctl_selection *s = l->selection;
     struct ctl_action *a = l->action;
     const struct jobs_action *action = jobs_action_of(a->op);
-    /* A team sees a dead letter that has left its namespace in its origin, and cannot bury it. */
-    bool has_left = l->is_in_namespace && job->origin.len > 0 && cb_span_eq(job->origin, job->tube);
+    /* A team cannot bury a dead letter that has left its namespace. */
+    bool has_left = ctl_queue_may_have_left(l->queue, job->origin, job->tube);
     if ((a->origin != NULL && !cb_span_eq(job->origin, cb_span_str(a->origin))) ||
         (has_left && action->effect == JOBS_BURIES) ||
         (a->spares_planned && job->state == CB_STATE_DELAYED &&
@@ -109,7 +109,7 @@ static void choose(void *data, const struct wire_job_row *job)
         a->not_waiting++;
     } else if (action->takes == JOBS_ONLY_FAILED && job->condition == CB_CONDITION_FAILED &&
                job->origin.len == 0) {
-        bool is_outside = l->is_in_namespace && job->cause != CB_CAUSE_EXCEPTION;
+        bool is_outside = l->queue->targets->ns != NULL && job->cause != CB_CAUSE_EXCEPTION;
         *(is_outside ? &a->from_outside : &a->of_symfony) += 1;
     }
 }
@@ -169,8 +169,7 @@ bool ctl_action_list(struct ctl_action *a,
         a->from != 0 || (prepare(a, q, &s) && ctl_queue_check_selection(q, &s, &row, &a->below_id));
     s.filter.below_id = a->below_id;
     a->batch.skips_reruns = s.filter.failed.until_ms != 0; /* a new failure would be too late */
-    struct listing l = {
-        .action = a, .selection = &s, .queue = q, .is_in_namespace = q->targets->ns != NULL};
+    struct listing l = {.action = a, .selection = &s, .queue = q};
     ok = ok && (!s.filter.has_time || ctl_policies_read(q->leader, &l.policies)) &&
          ctl_queue_grep(q, &query, &s.filter, UINT64_MAX, choose, &l) && !l.has_failed;
     ctl_policies_fini(&l.policies);

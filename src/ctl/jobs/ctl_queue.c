@@ -54,7 +54,7 @@ bool ctl_queue_try_leader(struct ctl_queue *q,
                           void *data)
 {
     struct cb_buf ignored = CB_BUF_NULL;
-    struct ctl_queue nodes = {.cluster = q->cluster, .error = &ignored};
+    struct ctl_queue nodes = {.targets = q->targets, .cluster = q->cluster, .error = &ignored};
     struct ctl_targets targets = {0};
     struct ctl_status status;
     if (q->leader != NULL && q->route.leader != CTL_LEADER_UNREACHABLE) {
@@ -338,6 +338,11 @@ static struct cb_span keep(uint8_t to[static CB_ADDRESS_MAX], struct cb_span add
                            : CB_SPAN_NULL;
 }
 
+bool ctl_queue_may_have_left(const struct ctl_queue *q, struct cb_span origin, struct cb_span tube)
+{
+    return q->targets->ns != NULL && origin.len > 0 && cb_span_eq(origin, tube);
+}
+
 static bool starts_with(const struct wire_job_page *page, const struct ctl_job *job)
 {
     return page->n_jobs > 0 && page->jobs[0].id == job->row.id;
@@ -349,9 +354,9 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
     struct wire_job_page page = {0};
     query.from = job->row.id;
     bool ok = ctl_queue_page(q, query, 1, &page);
-    /* A dead letter that has left the namespace appears to be in its origin, which does not list
-     * it. The tube is asked first, because a leader before 0.5.0 cannot find an id. */
-    if (ok && !starts_with(&page, job) && cb_span_eq(job->row.origin, cb_span_str(job->tube))) {
+    bool is_in_tube = ok && starts_with(&page, job);
+    /* The id is not used otherwise, because a leader before 0.5.0 refuses it. */
+    if (ok && !is_in_tube && ctl_queue_may_have_left(q, job->row.origin, cb_span_str(job->tube))) {
         ok = ctl_queue_page(q, (struct wire_job_query){.id = job->row.id}, 1, &page);
     }
     bool is_listed = ok && starts_with(&page, job);
@@ -367,9 +372,12 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
         job->row.edits = page.jobs[0].edits;
     }
     if (is_listed && page.jobs[0].group.len > 0) {
+        job->row.group = cb_group_name(page.jobs[0].group, job->group_name);
+    }
+    if (is_in_tube && job->row.group.len > 0) {
         query.group_len = cb_group_name(page.jobs[0].group, query.group).len;
         ok = ctl_queue_group(q, &query, &job->group);
-        job->row.group = job->group.name = cb_group_name(page.jobs[0].group, job->group_name);
+        job->group.name = job->row.group;
     }
     wire_job_page_fini(&page);
     return ok;
@@ -379,7 +387,8 @@ void ctl_queue_explain(struct ctl_queue *q, const struct ctl_job *job, struct cb
 {
     struct ctl_tubes one = {0};
     if (job->row.state == CB_STATE_READY && ctl_queue_tubes(q, job->tube, &one) && one.n > 0) {
-        ctl_diagnosis_of_job(out, one.rows, &job->row, job->row.group.len > 0 ? &job->group : NULL);
+        ctl_diagnosis_of_job(out, one.rows, &job->row,
+                             job->group.name.len > 0 ? &job->group : NULL);
     }
     cb_buf_clear(q->error);
     ctl_tubes_fini(&one);

@@ -116,8 +116,12 @@ struct ctl_job {
     char tube[CB_TUBE_NAME_MAX + 1], origin[CB_TUBE_NAME_MAX + 1];
     uint8_t holder[CB_ADDRESS_MAX], holder_proxy[CB_ADDRESS_MAX], holder_host[CB_ADDRESS_MAX];
     uint8_t group_name[CB_GROUP_NAME_MAX];
-    struct wire_group_row group; /* valid if `row.group` is not empty */
+    struct wire_group_row group; /* has no name unless the job is in a group of `tube` */
 };
+
+/* A dead letter that has left the namespace appears to be in its origin, which does not list it.
+ * Not for a backup. */
+bool ctl_queue_may_have_left(const struct ctl_queue *q, struct cb_span origin, struct cb_span tube);
 
 /* Adds what only the leader knows: holder, group, condition, cause and revision.
  * Needs `q->leader`. */

@@ -13,6 +13,7 @@
 bool jobs_read(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out)
 {
     q->is_missing = false;
+    out->group = (struct wire_group_row){0};
     enum ctl_route route = ctl_queue_route(q, q->targets->route.work);
     return route != CTL_ROUTE_WAIT &&
            (route == CTL_ROUTE_NODES ? by_nodes_read : by_proxy_read)(q, id, with_body, out);

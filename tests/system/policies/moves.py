@@ -165,7 +165,9 @@ def a_dead_letter_outside_the_namespace_has_its_group(options):
         job = client.put(b'["a"]')
         fail(client, job)
         tool = c.tool.using(c.via_nodes, "--namespace=shop")
-        equal(tool.json("show", job).get("group"), "a", "the group")
+        client.put(b'["a"]')
+        equal({key: value for key, value in tool.json("show", job).items() if key.startswith("group")}, {"group": "a"},
+              "the group, without the status of the one in its origin")
         tool("pause", "old", "1h", "--group=a")
         check("warning" in tool("redrive", f"--id={job}", "--to=new").stderr, "the paused group went unnoticed")
 

@@ -326,7 +326,7 @@ static json_t *existing_json(struct ctl_queue *q, struct ctl_job *job, const str
     ctl_queue_explain(q, job, &waits);
     ctl_json_set(answer, "wait_reason", ctl_json_take_text(&waits));
     ctl_json_set(answer, "fingerprint", json_integer((json_int_t)fingerprint));
-    if (job->row.group.len > 0) {
+    if (job->group.name.len > 0) {
         ctl_json_set(answer, "group_status", ctl_group_json(&job->group));
     }
     ctl_json_set(answer, "can_redrive", json_boolean(jobs_can_change(CB_OP_REDRIVE, &job->row)));

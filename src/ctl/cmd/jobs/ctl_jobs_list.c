@@ -562,7 +562,7 @@ static void print_fields(struct cb_buf *out, const struct ctl_job *job, struct c
         cb_buf_printf(out, "waits     %.*s\n", CTL_TEXT(waits));
     }
     print_holder(out, j);
-    if (j->group.len > 0) {
+    if (job->group.name.len > 0) {
         cb_buf_append_str(out, "group     ");
         ctl_group_print(out, &job->group);
     }
@@ -609,7 +609,7 @@ static enum cli_exit run_show(struct cli *cli)
         json_t *object = ctl_json_job(&job.row);
         ctl_json_set(object, "tube", json_string(job.tube));
         ctl_json_set(object, "wait_reason", ctl_json_any_text(cb_buf_span(&shown.waits)));
-        if (job.row.group.len > 0) {
+        if (job.group.name.len > 0) {
             ctl_json_set(object, "group_status", ctl_group_json(&job.group));
         }
         if (reaches_nodes) {
