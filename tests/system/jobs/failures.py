@@ -160,15 +160,24 @@ def run_with_race(c, command, change, *words):
                     near = stack.enter_context(relay.accept()[0])
                     far = stack.enter_context(socket.create_connection(parse_address(c.listen)))
                     peers |= {near: far, far: near}
-                elif not (data := source.recv(65536)):
-                    del peers[source]
-                else:
-                    if source is awaited:
-                        change()
-                        command = awaited = None
-                    elif command and command in data:
-                        awaited = peers[source]
+                    continue
+                data = b""
+                # An end that closes with a reply unread resets the connection.
+                with contextlib.suppress(ConnectionError):
+                    data = source.recv(65536)
+                if data and source is awaited:
+                    change()
+                    command = awaited = None
+                elif command and command in data:
+                    awaited = peers[source]
+                with contextlib.suppress(ConnectionError):
                     peers[source].sendall(data)
+                if not data:
+                    other = peers.pop(source)
+                    del peers[other]
+                    source.close()
+                    other.close()
+                    break
     check(command is None, f"the tool did not send {command}")
 
 
