@@ -133,10 +133,12 @@ def mixed_round(c, url, number):
     use_a_proxy_once(c, number)
 
 
-def heaps_at_rest(c, client):
+def heaps_at_rest(c, url, client):
     """Returns each daemon's smallest heap, while one client replaces the nodes' logs with equal, small entries."""
     until("the end of the tubes and sessions that were used once", 120, every=0.2,
           condition=lambda: sorted(client.list_tubes()) == ["default", "lasting"])
+    # The dashboard keeps its last list of tubes, and timing decides how many of the earlier rounds' tubes were in it.
+    dashboard.call(url, "GET", "overview")
     # LMDB keeps the pages of its largest commit until it is reopened.
     c.tool("compact", c.via_nodes, "--timeout", "120s", timeout=400)
     smallest = {}
@@ -158,10 +160,10 @@ def no_heap_grows(options):
             client.watch("lasting")  # so that the end of the tube does not clean up after its groups
             for number in range(WARM_UP_ROUNDS):
                 mixed_round(c, url, number)
-            before = heaps_at_rest(c, client)
+            before = heaps_at_rest(c, url, client)
             for number in range(TUBES // ROUND_TUBES):
                 mixed_round(c, url, WARM_UP_ROUNDS + number)
-            after = heaps_at_rest(c, client)
+            after = heaps_at_rest(c, url, client)
         growth = {name: after[name] - before[name] for name in DAEMONS}
         say(f"growth in bytes after {TUBES} tubes: {growth}")
         equal([name for name in DAEMONS if growth[name] > GROWTH_MAX], [], "the daemons whose heap has grown")
