@@ -1,7 +1,7 @@
-// A producer and a worker with jackd 2: see ../applications/workers.md.
+// A producer and a worker with jackd 4: see ../applications/workers.md.
 // usage: node jobs.js put RECIPIENT,... [DELAY] | work
 // Without a policy, a failing job is retried at once and forever: see ../applications/retries.md.
-const Jackd = require('jackd').default ?? require('jackd')
+const { JackdClient } = require('jackd')
 
 // The work, which must be safe to repeat.
 async function sendEmail(recipient) {
@@ -11,17 +11,27 @@ async function sendEmail(recipient) {
     console.log(`sending ${recipient}`)
 }
 
+function connectionClosed() {
+    throw new Error('the connection has closed')
+}
+
 async function main(command, body, delay = 0) {
     const [host, port] = (process.env.QUEUE ?? '127.0.0.1:11300').split(':')
-    const queue = new Jackd()
-    await queue.connect({ host, port: Number(port) })
+    // If the connection closes, a command of jackd waits forever, even after it reconnects. So exit instead.
+    const queue = new JackdClient({ host, port: Number(port), autoReconnect: false })
+    queue.socket.on('close', connectionClosed)
 
     if (command === 'put') {
         await queue.use('emails')
         console.log(`put ${await queue.put(body, { priority: 100, delay, ttr: 60 })}`)
-        return queue.disconnect()
+    } else {
+        await work(queue)
     }
+    queue.socket.off('close', connectionClosed)
+    await queue.disconnect()
+}
 
+async function work(queue) {
     let isStopping = false
     process.on('SIGTERM', () => { isStopping = true })
 
@@ -32,13 +42,13 @@ async function main(command, body, delay = 0) {
         try {
             job = await queue.reserveWithTimeout(2) // so that an idle worker notices SIGTERM
         } catch (error) {
-            if (error.message === 'TIMED_OUT') {
+            if (error.code === 'TIMED_OUT') {
                 continue
             }
             throw error
         }
         try {
-            for (const recipient of String(job.payload).split(',')) {
+            for (const recipient of job.payload.split(',')) {
                 await sendEmail(recipient)
                 await queue.touch(job.id) // restarts the TTR
             }
@@ -47,13 +57,12 @@ async function main(command, body, delay = 0) {
             await queue.use('coolbeans.errors')
             await queue.put(`error ${job.id} ${error.message}`)
             await queue.use('emails')
-            const priority = Number(/^pri: (\d+)/m.exec(await queue.statsJob(job.id))[1])
+            const { pri: priority } = await queue.statsJob(job.id)
             await queue.release(job.id, { priority, delay: 0 }) // the tube's policy delays and limits the retries
             continue
         }
         await queue.delete(job.id)
     }
-    await queue.disconnect()
 }
 
 main(...process.argv.slice(2))

@@ -2,11 +2,10 @@
 // usage: node jackd.js NAME STOP
 const { existsSync } = require('node:fs')
 const { setTimeout } = require('node:timers/promises')
-const Jackd = require('jackd').default ?? require('jackd')
+const { JackdClient } = require('jackd')
 
 async function main(name, stop) {
-    const queue = new Jackd()
-    await queue.connect({ host: '127.0.0.1', port: 11300 })
+    const queue = new JackdClient({ host: '127.0.0.1', port: 11300, autoReconnect: false })
     await queue.use('work')
     await queue.watch('work')
     await queue.ignore('default')
