@@ -1,5 +1,5 @@
 # coolbeans: a replicated, durable work queue that speaks the beanstalkd protocol.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(coolbeans VERSION 0.9.0 LANGUAGES C)
 
 include(GNUInstallDirs)

@@ -1,13 +1,21 @@
-set(CMAKE_C_STANDARD 17)
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+set(oldest ${oldest_${CMAKE_C_COMPILER_ID}})
+if(NOT oldest OR CMAKE_C_COMPILER_VERSION VERSION_LESS oldest)
+  message(FATAL_ERROR
+    "coolbeans needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, or a later one, but ${CMAKE_C_COMPILER} is "
+    "${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION}. Set CC to another compiler, and delete ${CMAKE_BINARY_DIR}.")
+endif()
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 option(CB_TESTS "Build the tests; the presets turn this on" OFF)
-# A new warning of an untested compiler must not stop a user's build. These are Debian 12's and 13's.
+# A new warning of an untested compiler must not stop a user's build.
 set(is_tested_compiler OFF)
-if("${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION}" MATCHES "^(GNU (12|14)|Clang (14|19))\\.")
+if(CMAKE_C_COMPILER_VERSION MATCHES "^${oldest}\\.")
   set(is_tested_compiler ON)
 endif()
 option(CB_WERROR "Treat warnings as errors (off for packagers)" ${is_tested_compiler})
@@ -33,7 +41,9 @@ if(CB_WERROR)
 endif()
 
 add_compile_definitions(_GNU_SOURCE)
-add_compile_options(-fno-strict-aliasing -fno-common)
+add_compile_options(-fno-strict-aliasing)
+# Without this, GCC's `= {0}` clears only the first member of a union. Clang clears all of it.
+add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
 if(CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(${CB_DEBUG_OPTIMIZATION} ${CB_DEBUG_INFO})
 else()

@@ -3,9 +3,14 @@ set(CMAKE_TRY_COMPILE_PLATFORM_VARIABLES CB_CPU)
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR ${CB_CPU})
 set(triplet ${CB_CPU}-linux-gnu)
-set(CMAKE_C_COMPILER ${triplet}-gcc)
+if(NOT CB_CPU STREQUAL CMAKE_HOST_SYSTEM_PROCESSOR)
+  # Debian's cross GCC is too old for C23, so Clang compiles, with that GCC's linker and libgcc.
+  set(CMAKE_C_COMPILER clang-22)
+  set(CMAKE_C_COMPILER_TARGET ${triplet})
+  set(CMAKE_C_COMPILER_EXTERNAL_TOOLCHAIN /usr)
+endif()
 
-# Debian's cross compilers prefer their own C library to the sysroot's.
+# A compiler may prefer its own C library to the sysroot's.
 set(libraries ${CMAKE_SYSROOT}/usr/lib/${triplet}:${CMAKE_SYSROOT}/lib/${triplet})
 set(CMAKE_C_FLAGS_INIT "-isystem ${CMAKE_SYSROOT}/usr/include/${triplet} -isystem ${CMAKE_SYSROOT}/usr/include")
 set(CMAKE_EXE_LINKER_FLAGS_INIT "-B${CMAKE_SYSROOT}/usr/lib/${triplet} -Wl,-rpath-link,${libraries}")

@@ -1,6 +1,6 @@
 # Installs the manual from CB_SOURCE_DIR into CB_DOCS_TARGET. The installed layout differs from the source tree's,
 # so relative links are rewritten. A link to a file that is not installed becomes plain text.
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 4.4)
 
 # Sets `out` to a source path's place in the installed manual, or to "" if it has none.
 function(installed_path path out)

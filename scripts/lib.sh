@@ -3,8 +3,10 @@
 set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 LOGS=$ROOT/build/logs
-# Debian's own tools first: a python3 or ruby from elsewhere does not see Debian's client libraries.
-export PATH=/usr/sbin:/usr/bin:/sbin:/bin:$PATH
+TOOLCHAIN=$ROOT/build/toolchain # see toolchain.sh
+[[ $ROOT != *:* ]] || TOOLCHAIN=$HOME/.cache/coolbeans/toolchain # a folder on the PATH cannot have a colon
+# Then Debian's own tools: a python3 or ruby from elsewhere does not see Debian's client libraries.
+export PATH=$TOOLCHAIN/bin:/usr/sbin:/usr/bin:/sbin:/bin:$PATH
 export PYTHONPATH=$ROOT/tests/support${PYTHONPATH:+:$PYTHONPATH}
 SECONDS=0
 

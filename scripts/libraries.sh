@@ -3,6 +3,7 @@
 # shellcheck shell=bash
 #
 # The libraries are static and stay in the checkout, so they cannot replace those that other programs on the host load.
+# Debian's compiler builds them, as it builds Debian's packages of them.
 # Their own build systems are not used, because libraft's needs autotools and fails in a path with a space.
 DEPS=$ROOT/build/deps
 declare -A LIBRARY_VERSION=([raft]=0.22.1 [lmdb]=0.9.31)

@@ -21,7 +21,7 @@ from cbtest import releases  # noqa: E402
 
 RELEASE = releases.TABLE["0.2.0"].commit
 SKIPPED = 77
-CLANG_TIDY = shutil.which("clang-tidy-14")  # each version has other checks
+CLANG_TIDY = shutil.which("clang-tidy-22")  # each version has other checks
 HAS_PHPCS = shutil.which("phpcs") is not None  # Debian 13 has no package of it
 # The first exception asks for C11 Annex K, which glibc does not have. The second is about speed only.
 ANALYZER = ("clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling,"
@@ -123,7 +123,7 @@ def main():
         print(f"skipped: the history of this clone does not contain {RELEASE}")
         return SKIPPED
     if not CLANG_TIDY:
-        print("clang-tidy-14 is missing, so C files are not checked")
+        print("clang-tidy-22 is missing, so C files are not checked")
     if not HAS_PHPCS:
         print("phpcs is missing, so only the syntax of the Laravel package is checked")
     found = check(ROOT, names, pathlib.Path(sys.argv[1]).resolve())

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the container image with buildah, and runs image.py on it. It needs root and a Debian mirror, but no registry.
+# Builds the container image with buildah, and runs image.py on it. It needs root, a Debian mirror and conda-forge, but no registry.
 #
 #   tests/package/image.sh WORK [BASE.tar]
 #
@@ -9,7 +9,7 @@
 set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
-for program in buildah mmdebstrap; do
+for program in buildah mmdebstrap micromamba; do
     command -v $program >/dev/null || { echo "skipped: $program is missing" && exit 77; }
 done
 unshare --mount true || { echo 'skipped: cannot create namespaces' && exit 77; }
@@ -37,8 +37,13 @@ build()
     store add --quiet "$base" "$BASE" /
     store config --env PATH=/usr/sbin:/usr/bin "$base"
     store commit --quiet --rm "$base" docker.io/library/debian:13-slim
+    base=$(store from scratch)
+    store copy --quiet "$base" "$(realpath "$(command -v micromamba)")" /bin/micromamba
+    store commit --quiet --rm "$base" docker.io/mambaorg/micromamba:2
     commit=$(git -C "$ROOT" rev-parse --short HEAD) || commit=
+    # The downloads may need the host's own CAs.
     store bud --pull-never --isolation chroot --format docker --build-arg "CB_COMMIT=$commit" \
+        --volume /usr/local/share/ca-certificates:/usr/local/share/ca-certificates:ro \
         -f "$ROOT/deploy/container/Dockerfile" -t coolbeans "$ROOT"
 }
 

@@ -55,7 +55,7 @@ make_root()
     mkdir "$DEBIAN"
     tar -C "$DEBIAN" -xf "$image"
     cp /etc/{resolv.conf,hosts} "$DEBIAN/etc/"
-    cp -r /usr/local/share/ca-certificates "$DEBIAN/usr/local/share/" # npm may need the host's own CAs
+    cp -r /usr/local/share/ca-certificates "$DEBIAN/usr/local/share/" # downloads may need the host's own CAs
     echo force-unsafe-io >"$DEBIAN/etc/dpkg/dpkg.cfg.d/fast"
     git init --quiet --bare --initial-branch=main "$DEBIAN/srv/coolbeans.git"
     git -C "$ROOT" push --quiet "$DEBIAN/srv/coolbeans.git" HEAD:refs/heads/main
@@ -93,7 +93,17 @@ as_ubuntu()
     as_user offline './scripts/run --check; ! dpkg -s libraft0 2>/dev/null'
 }
 
+# The root has neither GCC 16 nor CMake 4.4. Without micromamba, scripts/setup must stop before it installs anything.
+add_micromamba()
+{
+    ! as_user offline 'scripts/setup --check' >"$WORK/said" 2>&1 || fail 'scripts/setup succeeded without a compiler'
+    expect scripts/setup "$(cat "$WORK/said")" 'GCC 16, CMake 4.4'
+    install "$(command -v micromamba)" "$DEBIAN/usr/local/bin/"
+}
+
+command -v micromamba >/dev/null || { echo 'skipped: micromamba is missing' && exit 77; }
 make_root
+add_micromamba
 if [ "${2-}" = --as-ubuntu ]; then
     as_ubuntu
     ONLY=':2$' check_all_run

@@ -56,8 +56,11 @@ def _build(into, commit):
     subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
     launcher.write_text(UNOPTIMISED)
     launcher.chmod(0o755)
+    # The releases in C17 were written for Debian's GCC, whose `= {0}` clears a whole union. GCC 16's does not.
+    is_c17 = "CMAKE_C_STANDARD 17" in (source / "cmake/options.cmake").read_text()
+    compiler = ["-DCMAKE_C_COMPILER=/usr/bin/gcc"] if is_c17 else []
     for words in (["-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCB_TESTS=OFF",
-                   "-DCB_WERROR=OFF", f"-DCMAKE_C_COMPILER_LAUNCHER={launcher}"],
+                   "-DCB_WERROR=OFF", f"-DCMAKE_C_COMPILER_LAUNCHER={launcher}", *compiler],
                   ["--build", build, "-j", "2", "--target", *PROGRAMS]):
         done = subprocess.run(["cmake", *words], env=ENVIRONMENT, capture_output=True, text=True, check=False)
         testing.check(done.returncode == 0, f"cannot build {commit}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")

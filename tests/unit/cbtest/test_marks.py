@@ -13,7 +13,7 @@ import unittest.mock
 
 from cbtest import ROOT, releases, testing
 
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(marks NONE)
 enable_testing()
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY bin)
