@@ -12,7 +12,7 @@
 #include "node/node.h"
 #include "node/options/node_listen.h"
 
-_Static_assert(CB_VERSION_FEATURE_LEVEL == JSM_LEVEL_MAX, "update cb_version.h");
+static_assert(CB_VERSION_FEATURE_LEVEL == JSM_LEVEL_MAX, "update cb_version.h");
 
 static int refuse(struct cb_buf *why)
 {

@@ -29,9 +29,9 @@
 #define STOP_POLL_MS 10
 #define UPKEEP_MS 1000
 
-_Static_assert(LOOP_NEVER == JSM_NEVER && DATADIR_UNKNOWN == CORE_SPACE_UNKNOWN &&
-                   NODE_OPTION_UNSET == BUDGET_CACHE_AUTO,
-               "handed through");
+static_assert(LOOP_NEVER == JSM_NEVER && DATADIR_UNKNOWN == CORE_SPACE_UNKNOWN &&
+                  NODE_OPTION_UNSET == BUDGET_CACHE_AUTO,
+              "handed through");
 
 static void stop(struct node *n, const char *why);
 static void open_log(void *data);
@@ -555,7 +555,7 @@ static void open_log(void *data)
     n->report.link = replica_uv_link_counters(n->raft);
 }
 
-_Noreturn void node_run(struct node_options *options)
+[[noreturn]] void node_run(struct node_options *options)
 {
     struct node *n = cb_calloc(1, sizeof(*n));
     n->options = options;

@@ -9,6 +9,6 @@
 #include "node/options/node_options.h"
 
 /* Runs until SIGTERM or SIGINT, then ends the process with status 0. SIGHUP changes `options`. */
-_Noreturn void node_run(struct node_options *options);
+[[noreturn]] void node_run(struct node_options *options);
 
 #endif

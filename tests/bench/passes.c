@@ -20,7 +20,7 @@ static void count(const char *kind, size_t len)
 
 void *memmove(void *to, const void *from, size_t len)
 {
-    static _Thread_local void *(*next)(void *, const void *, size_t);
+    static thread_local void *(*next)(void *, const void *, size_t);
     if (next == NULL) {
         *(void **)&next = dlsym(RTLD_NEXT, "memmove");
     }
@@ -33,9 +33,9 @@ void *memcpy(void *restrict to, const void *restrict from, size_t len)
     return memmove(to, from, len);
 }
 
-__typeof__(cb_hash) __real_cb_hash, __wrap_cb_hash;
-__typeof__(cb_hash_seeded) __real_cb_hash_seeded, __wrap_cb_hash_seeded;
-__typeof__(cb_hash_pieces) __real_cb_hash_pieces, __wrap_cb_hash_pieces;
+typeof(cb_hash) __real_cb_hash, __wrap_cb_hash;
+typeof(cb_hash_seeded) __real_cb_hash_seeded, __wrap_cb_hash_seeded;
+typeof(cb_hash_pieces) __real_cb_hash_pieces, __wrap_cb_hash_pieces;
 
 uint64_t __wrap_cb_hash(const void *p, size_t len)
 {

@@ -5,7 +5,6 @@
 #ifndef CB_TESTS_HISTORY_CHECK_SPANS_H
 #define CB_TESTS_HISTORY_CHECK_SPANS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
 #ifndef CB_TESTS_HISTORY_HISTORY_H
 #define CB_TESTS_HISTORY_HISTORY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -142,7 +142,7 @@ THIRD_PARTY = [
 # All that a pure folder may include of the system: no clock, no file, no thread, no errno.
 PURE = ["node/jsm", "node/entry", "node/proposer", "node/budget", "node/timeline", "proxy/protocol", "proxy/engine",
         "common/diagnosis", "node/tubes"]
-PURE_SYSTEM = {"stddef.h", "stdint.h", "stdbool.h", "string.h", "inttypes.h", "limits.h"}
+PURE_SYSTEM = {"stddef.h", "stdint.h", "stdckdint.h", "string.h", "inttypes.h", "limits.h"}
 
 # Modules with layers in folders, lowest first. A layer sees only the header that has a lower layer's name. It names
 # no struct that belongs to a higher layer, or to the module's own files (TOP), so no call leads upward.

@@ -76,7 +76,7 @@ ALIAS = re.compile(r"""(?:coolbeans|\{tool\}) (?:"\s+")?(add|remove|replace|move
 
 GLOSSARY = "src/README.md"
 OLDER_TERMS = re.compile(r"^## Older terms.*?(?=^## |\Z)", re.M | re.S)
-C_TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|^#\s*include[^\n]*|_Static_assert.*?\);|'(?:\\.|[^'\\\n])+'|"""
+C_TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|^#\s*include[^\n]*|static_assert.*?\);|'(?:\\.|[^'\\\n])+'|"""
                      r"""((?:"(?:\\.|[^"\\\n])*"[\s\\]*)+)""", re.M | re.S)
 CODE_SPAN = re.compile(r"(?<!`)`[^`\n]+`(?!`)|\]\([^)\s]*\)")
 # A word is part of a name if a character of a flag, path, key or variable touches it.
@@ -141,7 +141,7 @@ GOOD = {
     GLOSSARY: "# Glossary\n\n## Older terms in the source\n\n| room | free disk space |\n",
     "src/a.c": '#include "a room.h"\n/* "no room" */\nint room = f(\'"\', "room", "a b room=%d", "{\\"room\\": 1}");\n',
     "proto/a.proto": "uint32 room = 1; // Free disk space.\n",
-    "src/b.h": '_Static_assert(A, "no room");\n',
+    "src/b.h": 'static_assert(A, "no room");\n',
     "src/a.js": "f(); // no room\n",
     "tests/a.c": 'char *s = "no room";\n',
 }

@@ -321,16 +321,16 @@ static struct cb_command add_fields(struct cb_rng *rng,
     switch ((int)q.op) {
     case CB_OP_PUT_LATE:
         q.left_ns = cb_rng_below(rng, 10 * CB_NS_PER_S);
-        __attribute__((fallthrough));
+        [[fallthrough]];
     case CB_OP_PUT:
     case CB_OP_PUT_TRACKED:
         q.ttr = below(rng, p->ttr_max + 1);
         q.age_ns = percent(rng, 90) ? 0 : cb_rng_below(rng, 2 * m->now + 1);
         q.body = make_body(rng, p, m);
-        __attribute__((fallthrough));
+        [[fallthrough]];
     case CB_OP_RELEASE:
         q.delay = percent(rng, 60) ? 0 : below(rng, p->delay_max + 1);
-        __attribute__((fallthrough));
+        [[fallthrough]];
     case CB_OP_BURY:
         q.pri = pris[below(rng, 8)];
         break;
@@ -376,7 +376,7 @@ static struct cb_command add_fields(struct cb_rng *rng,
         break;
     case CB_OP_KICK_IF:
         q.state = pick_state(rng);
-        __attribute__((fallthrough));
+        [[fallthrough]];
     case CB_OP_KICK:
         q.count = percent(rng, 5) ? UINT32_MAX : below(rng, 6);
         break;

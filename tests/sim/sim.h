@@ -22,7 +22,6 @@
 #define CB_TESTS_SIM_SIM_H
 
 #include <setjmp.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -269,7 +268,8 @@ void sim_trace(struct sim *s, const char *fmt, ...) CB_PRINTF(2, 3);
 void sim_say(struct sim *s, const char *fmt, ...) CB_PRINTF(2, 3);
 void sim_note(struct sim *s, uint64_t a, uint64_t b);
 void sim_note_bytes(struct sim *s, uint64_t a, struct cb_span bytes);
-_Noreturn void sim_fail(struct sim *s, const char *property, const char *fmt, ...) CB_PRINTF(3, 4);
+[[noreturn]] void sim_fail(struct sim *s, const char *property, const char *fmt, ...)
+    CB_PRINTF(3, 4);
 /* Counts an excuse. Returns false for SIM_NO_EXCUSE. */
 static inline bool sim_excuse(struct sim *s, enum sim_excuse excuse)
 {

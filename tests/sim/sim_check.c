@@ -171,7 +171,7 @@ static void given_away(void *data, uint64_t session, uint64_t conn, uint64_t job
     s->counters.ends_compared++;
 }
 
-static _Noreturn void on_violation(void *data, const char *property, const char *sentence)
+[[noreturn]] static void on_violation(void *data, const char *property, const char *sentence)
 {
     sim_fail(data, property, "%s", sentence);
 }

@@ -5,7 +5,6 @@
 #ifndef CB_TESTS_SIM_SIM_GRID_ROWS_H
 #define CB_TESTS_SIM_SIM_GRID_ROWS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum grid_column {

@@ -34,7 +34,7 @@ struct call {
     struct change changes[CALL_MAX];
 };
 
-static _Noreturn void fail(struct sim *s, const struct cb_command *q, const char *what)
+[[noreturn]] static void fail(struct sim *s, const struct cb_command *q, const char *what)
 {
     sim_fail(s, "D14", "%s of job %" PRIu64 " %s", cb_op_specs[q->op].name, q->id, what);
 }

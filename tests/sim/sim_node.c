@@ -243,13 +243,14 @@ static bool is_stuck(const struct sim_node *n, const char *sentence)
     return is_so;
 }
 
-static _Noreturn void end_process(struct sim_node *n)
+[[noreturn]] static void end_process(struct sim_node *n)
 {
     n->sim->dying = n;
     longjmp(n->sim->dead, 1);
 }
 
-static _Noreturn void die_if_explained(struct sim_node *n, bool is_explained, const char *sentence)
+[[noreturn]] static void
+die_if_explained(struct sim_node *n, bool is_explained, const char *sentence)
 {
     if (!is_explained && !may_die(n) && !is_stuck(n, sentence)) {
         sim_fail(n->sim, "death", "node %u ended itself without a fault that explains it: %s",
@@ -260,19 +261,19 @@ static _Noreturn void die_if_explained(struct sim_node *n, bool is_explained, co
     end_process(n);
 }
 
-static _Noreturn void die(void *data, const char *sentence)
+[[noreturn]] static void die(void *data, const char *sentence)
 {
     die_if_explained(data, false, sentence);
 }
 
 /* The replica also stops a leader whose term was used before a reset. */
-static _Noreturn void die_in_replica(void *data, const char *sentence)
+[[noreturn]] static void die_in_replica(void *data, const char *sentence)
 {
     die_if_explained(data, sim_resets_term_was_used(data), sentence);
 }
 
 /* No restart would help: that is so of a member that was removed, and of no other. */
-static _Noreturn void die_for_good(void *data, const char *sentence)
+[[noreturn]] static void die_for_good(void *data, const char *sentence)
 {
     struct sim_node *n = data;
     bool is_unlisted =

@@ -29,7 +29,7 @@ static uint64_t between(struct cb_rng *rng, uint64_t min, uint64_t max)
 /* Some seeds have one class of fault alone, a few none, most have half of them. */
 static uint32_t draw_faults(struct cb_rng *rng)
 {
-    _Static_assert(SIM_FAULT_COUNT <= 32, "each class is a bit");
+    static_assert(SIM_FAULT_COUNT <= 32, "each class is a bit");
     uint32_t all = (uint32_t)((UINT64_C(1) << SIM_FAULT_COUNT) - 1);
     switch (cb_rng_below(rng, 10)) {
     case 0:

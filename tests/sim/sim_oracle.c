@@ -12,7 +12,7 @@
 
 enum { COMPARE_EVERY = 256, INVARIANTS_EVERY = 32, SENTENCE_MAX = 1024 };
 
-_Noreturn void
+[[noreturn]] void
 sim_oracle_violated(const struct sim_oracle *o, const char *property, const char *fmt, ...)
 {
     char sentence[SENTENCE_MAX];

@@ -32,11 +32,11 @@ void sim_oracle_closed_grant(
 }
 
 /* A machine that is not the model. */
-static _Noreturn void differs(const struct sim_oracle *o,
-                              const char *property,
-                              uint64_t node,
-                              uint64_t index,
-                              const char *why)
+[[noreturn]] static void differs(const struct sim_oracle *o,
+                                 const char *property,
+                                 uint64_t node,
+                                 uint64_t index,
+                                 const char *why)
 {
     sim_oracle_violated(o, property,
                         "node %" PRIu64 " is not what the log makes of it at index %" PRIu64 ": %s",

@@ -55,7 +55,7 @@ struct sim_oracle {
     uint64_t n_superseded; /* as of the previous result */
 };
 
-_Noreturn void
+[[noreturn]] void
 sim_oracle_violated(const struct sim_oracle *o, const char *property, const char *fmt, ...)
     CB_PRINTF(3, 4);
 

@@ -30,7 +30,7 @@ static void on_end(void *arg)
     store_mem_disk_destroy(c->disk); /* the process stays: calls on their way look at it */
 }
 
-static _Noreturn void end(struct sim_twin *c)
+[[noreturn]] static void end(struct sim_twin *c)
 {
     struct sim *s = c->of->sim;
     fake_process_end(&c->process);

@@ -26,7 +26,7 @@ struct block {
     size_t size;
     size_t unused; /* for the alignment */
 };
-_Static_assert(sizeof(struct block) % 16 == 0, "blocks keep malloc's alignment");
+static_assert(sizeof(struct block) % 16 == 0, "blocks keep malloc's alignment");
 
 static void *heap_malloc(void *data, size_t size)
 {

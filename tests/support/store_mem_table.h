@@ -6,7 +6,6 @@
 #ifndef CB_TESTS_SUPPORT_STORE_MEM_TABLE_H
 #define CB_TESTS_SUPPORT_STORE_MEM_TABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -14,9 +14,9 @@ void cb_assert_failed(const char *expr, const char *file, int line, const char *
 }
 
 /* Crash-only: no destructors, no flushing of state that may be wrong. */
-static _Noreturn void end(int status, const char *fmt, va_list ap) CB_PRINTF(2, 0);
+[[noreturn]] static void end(int status, const char *fmt, va_list ap) CB_PRINTF(2, 0);
 
-static _Noreturn void end(int status, const char *fmt, va_list ap)
+[[noreturn]] static void end(int status, const char *fmt, va_list ap)
 {
     char text[CB_STDERR_FATAL_MAX];
     (void)vsnprintf(text, sizeof(text), fmt, ap);

@@ -17,17 +17,17 @@
 /* A place that cannot be reached unless there is a bug. */
 #define CB_UNREACHABLE(what) cb_assert_failed("unreachable: " what, __FILE__, __LINE__, __func__)
 
-_Noreturn void cb_assert_failed(const char *expr, const char *file, int line, const char *func);
+[[noreturn]] void cb_assert_failed(const char *expr, const char *file, int line, const char *func);
 
 /* Ends the process with exit status 1 after one line on stderr; for errors of the environment that
  * this process must not survive (design D9). */
-_Noreturn void cb_die(const char *fmt, ...) CB_PRINTF(1, 2);
+[[noreturn]] void cb_die(const char *fmt, ...) CB_PRINTF(1, 2);
 
 /* EX_CONFIG: service managers are told not to start the process again. */
 #define CB_EXIT_FOR_GOOD 78
 
 /* The same with exit status CB_EXIT_FOR_GOOD: for what only a person can mend, so that each further
  * start would say the same. */
-_Noreturn void cb_die_for_good(const char *fmt, ...) CB_PRINTF(1, 2);
+[[noreturn]] void cb_die_for_good(const char *fmt, ...) CB_PRINTF(1, 2);
 
 #endif

@@ -6,7 +6,6 @@
 #ifndef CB_COMMON_BASE_CB_BYTES_H
 #define CB_COMMON_BASE_CB_BYTES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_buf.h"

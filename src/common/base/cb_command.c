@@ -14,7 +14,7 @@
 #include "common/base/cb_tube_list.h"
 #include "common/base/cb_tube_name.h"
 
-_Static_assert(CB_OP_END <= UINT8_MAX + 1, "an entry stores the operation in one byte");
+static_assert(CB_OP_END <= UINT8_MAX + 1, "an entry stores the operation in one byte");
 
 #define HAS(fields, name) (((fields)&CB_FIELD_BIT(name)) != 0)
 

@@ -2,6 +2,8 @@
 
 #include "common/base/cb_limits.h"
 
+#include <stdckdint.h>
+
 #define MINUTE_NS (60 * CB_NS_PER_S)
 #define HOUR_NS (60 * MINUTE_NS)
 #define DAY_NS (24 * HOUR_NS)
@@ -46,8 +48,7 @@ static bool add(uint64_t *sum, struct cb_span whole, struct cb_span fraction, ui
 {
     uint64_t ns = 0;
     for (size_t i = 0; i < whole.len; i++) {
-        if (__builtin_mul_overflow(ns, 10, &ns) ||
-            __builtin_add_overflow(ns, (uint64_t)(whole.ptr[i] - '0') * unit, &ns)) {
+        if (ckd_mul(&ns, ns, 10) || ckd_add(&ns, ns, (uint64_t)(whole.ptr[i] - '0') * unit)) {
             return false;
         }
     }
@@ -59,8 +60,7 @@ static bool add(uint64_t *sum, struct cb_span whole, struct cb_span fraction, ui
         }
         fraction_ns /= 10;
     }
-    return whole.len > 0 && !__builtin_add_overflow(*sum, ns, sum) &&
-           !__builtin_add_overflow(*sum, fraction_ns, sum);
+    return whole.len > 0 && !ckd_add(sum, *sum, ns) && !ckd_add(sum, *sum, fraction_ns);
 }
 
 bool cb_duration_parse_ns(struct cb_span text, uint64_t *out)

@@ -1,7 +1,5 @@
 #include "common/base/cb_hash.h"
 
-#include <stdbool.h>
-
 #include "common/base/cb_hash_avx2.h"
 #include "common/base/cb_xxh3.h"
 

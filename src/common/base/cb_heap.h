@@ -7,7 +7,6 @@
 #ifndef CB_COMMON_BASE_CB_HEAP_H
 #define CB_COMMON_BASE_CB_HEAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

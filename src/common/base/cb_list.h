@@ -5,7 +5,6 @@
 #ifndef CB_COMMON_BASE_CB_LIST_H
 #define CB_COMMON_BASE_CB_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,7 @@
 
 #include "common/base/cb_assert.h"
 
-static _Noreturn void out_of_memory(size_t size)
+[[noreturn]] static void out_of_memory(size_t size)
 {
     cb_die("out of memory (allocating %zu bytes): give the host or the service more memory", size);
 }

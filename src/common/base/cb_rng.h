@@ -4,7 +4,6 @@
 #ifndef CB_COMMON_BASE_CB_RNG_H
 #define CB_COMMON_BASE_CB_RNG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cb_rng {

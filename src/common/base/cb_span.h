@@ -3,7 +3,6 @@
 #ifndef CB_COMMON_BASE_CB_SPAN_H
 #define CB_COMMON_BASE_CB_SPAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

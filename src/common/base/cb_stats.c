@@ -1,10 +1,10 @@
 #include "common/base/cb_stats.h"
 
 #define CHECK_ROW(name, type, key, level, tag)                                                     \
-    _Static_assert(((tag) == 0) == ((level) == 1), #name " needs a tag and a new feature level");
+    static_assert(((tag) == 0) == ((level) == 1), #name " needs a tag and a new feature level");
 
 #define CB_STORED(name, type, key, level, tag)                                                     \
-    _Static_assert((level) == 1, #name " belongs in cb_extra.def");
+    static_assert((level) == 1, #name " belongs in cb_extra.def");
 #include "common/base/cb_job_stat.def"
 
 #define CB_STORED CHECK_ROW

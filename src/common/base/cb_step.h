@@ -5,7 +5,6 @@
 #ifndef CB_COMMON_BASE_CB_STEP_H
 #define CB_COMMON_BASE_CB_STEP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Limits what a history keeps of a body, and of an error text. */

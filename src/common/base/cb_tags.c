@@ -2,8 +2,8 @@
 
 #include "common/base/cb_assert.h"
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "members are accessed as bytes");
-_Static_assert(sizeof(struct cb_span) > sizeof(uint64_t), "a member's size tells its type");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "members are accessed as bytes");
+static_assert(sizeof(struct cb_span) > sizeof(uint64_t), "a member's size tells its type");
 
 void cb_tags_put(struct cb_buf *out, const struct cb_tag *table, uint32_t level, const void *object)
 {

@@ -7,7 +7,6 @@
 #ifndef CB_COMMON_HTTP_HTTP_H
 #define CB_COMMON_HTTP_HTTP_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "common/base/cb_assert.h"

@@ -13,7 +13,6 @@
 #ifndef CB_COMMON_RPC_RPC_H
 #define CB_COMMON_RPC_RPC_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 /* Starts the text of an RPC_UNAVAILABLE status if the TLS handshake failed. The cause follows. */

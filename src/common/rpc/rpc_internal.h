@@ -5,7 +5,6 @@
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #if __has_include(<grpc/credentials.h>) /* later versions moved part of grpc_security.h there */
 #include <grpc/credentials.h>
 #endif

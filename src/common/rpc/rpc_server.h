@@ -19,7 +19,6 @@
 #ifndef CB_COMMON_RPC_RPC_SERVER_H
 #define CB_COMMON_RPC_RPC_SERVER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

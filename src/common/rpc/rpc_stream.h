@@ -15,8 +15,6 @@
 #ifndef CB_COMMON_RPC_RPC_STREAM_H
 #define CB_COMMON_RPC_RPC_STREAM_H
 
-#include <stdbool.h>
-
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"

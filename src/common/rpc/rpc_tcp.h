@@ -7,7 +7,6 @@
 #ifndef CB_COMMON_RPC_RPC_TCP_H
 #define CB_COMMON_RPC_RPC_TCP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The kernel closes a connection whose data stays unacknowledged for this time. */

@@ -8,7 +8,6 @@
 #ifndef CB_COMMON_SYS_CB_ADDR_H
 #define CB_COMMON_SYS_CB_ADDR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

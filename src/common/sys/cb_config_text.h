@@ -11,8 +11,6 @@
 #ifndef CB_COMMON_SYS_CB_CONFIG_TEXT_H
 #define CB_COMMON_SYS_CB_CONFIG_TEXT_H
 
-#include <stdbool.h>
-
 struct cb_config_text {
     char *rest;
     /* Of the setting that was read last. */

@@ -6,8 +6,6 @@
 #ifndef CB_COMMON_SYS_CB_ERRNO_H
 #define CB_COMMON_SYS_CB_ERRNO_H
 
-#include <stdbool.h>
-
 /* Returns whether the process lacked descriptors or memory, so that a retry may succeed. */
 bool cb_errno_is_shortage(int code);
 /* Returns whether the error proves that the file does not exist. */

@@ -21,7 +21,7 @@ enum cb_file_presence cb_file_look_up(const char *path, int flags)
     return cb_errno_is_absence(errno) ? CB_FILE_ABSENT : CB_FILE_UNKNOWN;
 }
 
-static _Noreturn void die(const char *verb, const char *path, int err)
+[[noreturn]] static void die(const char *verb, const char *path, int err)
 {
     cb_die("cannot %s %s: %s; %s, then try again", verb, path, strerror(err), cb_errno_advice(err));
 }

@@ -11,7 +11,6 @@
 #ifndef CB_COMMON_SYS_CB_LISTEN_H
 #define CB_COMMON_SYS_CB_LISTEN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

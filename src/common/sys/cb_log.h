@@ -19,7 +19,6 @@
 #ifndef CB_COMMON_SYS_CB_LOG_H
 #define CB_COMMON_SYS_CB_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

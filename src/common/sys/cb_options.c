@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <getopt.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -91,8 +92,7 @@ static bool parse_scaled(const char *text, enum cb_option_kind kind, uint64_t *o
     uint64_t millionths = 0;
     const char *at = text;
     for (; isdigit((unsigned char)*at); at++) {
-        if (__builtin_mul_overflow(whole, 10, &whole) ||
-            __builtin_add_overflow(whole, (uint64_t)(*at - '0'), &whole)) {
+        if (ckd_mul(&whole, whole, 10) || ckd_add(&whole, whole, (uint64_t)(*at - '0'))) {
             return false;
         }
     }
@@ -107,8 +107,8 @@ static bool parse_scaled(const char *text, enum cb_option_kind kind, uint64_t *o
     at += at[0] == ' ' && at[1] != '\0';
     for (const struct unit *u = units_of(kind); u->suffix != NULL; u++) {
         if (is_unit(at, u, kind) && (!has_fraction || u->suffix[0] != '\0')) {
-            return !__builtin_mul_overflow(whole, u->factor, out) &&
-                   !__builtin_add_overflow(*out, millionths * u->factor / MILLION, out);
+            return !ckd_mul(out, whole, u->factor) &&
+                   !ckd_add(out, *out, millionths * u->factor / MILLION);
         }
     }
     return false;

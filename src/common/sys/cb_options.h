@@ -18,7 +18,6 @@
 #ifndef CB_COMMON_SYS_CB_OPTIONS_H
 #define CB_COMMON_SYS_CB_OPTIONS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

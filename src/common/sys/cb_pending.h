@@ -6,7 +6,6 @@
 #ifndef CB_COMMON_SYS_CB_PENDING_H
 #define CB_COMMON_SYS_CB_PENDING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -76,7 +76,7 @@ void cb_recovery_replace(const char *text)
 
 const char *cb_recovery_advice(void)
 {
-    static _Thread_local char copy[CB_RECOVERY_MAX];
+    static thread_local char copy[CB_RECOVERY_MAX];
     pthread_mutex_lock(&lock);
     memcpy(copy, advice, sizeof(copy));
     pthread_mutex_unlock(&lock);
@@ -90,7 +90,7 @@ const char *cb_recovery_for_diverged(void)
 
 const char *cb_recovery_fill(const char *text)
 {
-    static _Thread_local char filled[CB_RECOVERY_MAX];
+    static thread_local char filled[CB_RECOVERY_MAX];
     pthread_mutex_lock(&lock);
     fill(filled, text);
     pthread_mutex_unlock(&lock);

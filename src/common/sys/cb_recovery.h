@@ -7,8 +7,6 @@
 #ifndef CB_COMMON_SYS_CB_RECOVERY_H
 #define CB_COMMON_SYS_CB_RECOVERY_H
 
-#include <stdbool.h>
-
 #include "common/sys/cb_advice.h"
 
 /* Size of the advice with its NUL. A message buffer needs this much beside its own text. */

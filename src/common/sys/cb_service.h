@@ -9,7 +9,6 @@
 #ifndef CB_COMMON_SYS_CB_SERVICE_H
 #define CB_COMMON_SYS_CB_SERVICE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,8 +5,6 @@
 #ifndef CB_COMMON_SYS_CB_SYNC_H
 #define CB_COMMON_SYS_CB_SYNC_H
 
-#include <stdbool.h>
-
 /* Written data then survives a crash of the process, but not one of the host. */
 void cb_sync_disable(void);
 bool cb_sync_is_enabled(void);

@@ -26,7 +26,7 @@
 #define WINDOW_PROBES_MIN 3
 
 /* Before Linux 6.15, the backoff can delay a retransmission by the length of the outage. */
-_Static_assert(KEEPALIVE_IDLE_S + 2 * OUTAGE_S < CB_TCP_SILENCE_S, "an outage would close clients");
+static_assert(KEEPALIVE_IDLE_S + 2 * OUTAGE_S < CB_TCP_SILENCE_S, "an outage would close clients");
 
 static void set_option(int fd, int level, int name, int value)
 {

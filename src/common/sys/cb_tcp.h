@@ -8,8 +8,6 @@
 #ifndef CB_COMMON_SYS_CB_TCP_H
 #define CB_COMMON_SYS_CB_TCP_H
 
-#include <stdbool.h>
-
 /* Limits the time without a packet from the peer's host. */
 #define CB_TCP_SILENCE_S 65
 /* The interval at which to call cb_tcp_give_up_if_silent. */

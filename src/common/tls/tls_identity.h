@@ -8,8 +8,6 @@
 #ifndef CB_COMMON_TLS_TLS_IDENTITY_H
 #define CB_COMMON_TLS_TLS_IDENTITY_H
 
-#include <stdbool.h>
-
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"

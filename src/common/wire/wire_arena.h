@@ -9,8 +9,6 @@
 #define CB_COMMON_WIRE_WIRE_ARENA_H
 
 #include <protobuf-c/protobuf-c.h>
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -9,8 +9,8 @@
 
 /* A number has ten bytes at most, and each field one before it. */
 #define STATE_REPLY_HEAD_MAX (7 * 11)
-_Static_assert(CB_STATE_PART_MAX + STATE_REPLY_HEAD_MAX <= CB_STREAM_MESSAGE_MAX,
-               "the largest part of a state fits into what both ends of a call accept");
+static_assert(CB_STATE_PART_MAX + STATE_REPLY_HEAD_MAX <= CB_STREAM_MESSAGE_MAX,
+              "the largest part of a state fits into what both ends of a call accept");
 
 void wire_status_clear(struct wire_status *m)
 {
@@ -178,7 +178,7 @@ static const struct wire_field proxy_fields[] = {
     [23] = WIRE_OPTIONAL(wire_proxy, trust, trust),
 };
 /* A proxy leaves the name and the address of its profile empty, which pays for the tags. */
-_Static_assert(sizeof(struct wire_proxy) <= CB_PROXY_PROFILE_MAX, "the largest profile fits");
+static_assert(sizeof(struct wire_proxy) <= CB_PROXY_PROFILE_MAX, "the largest profile fits");
 static const struct wire_table proxy = WIRE_TABLE(proxy, proxy_fields, NULL);
 WIRE_DEFINE_VALUE(wire_proxy, proxy)
 

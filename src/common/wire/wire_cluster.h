@@ -9,7 +9,6 @@
 #ifndef CB_COMMON_WIRE_WIRE_CLUSTER_H
 #define CB_COMMON_WIRE_WIRE_CLUSTER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"

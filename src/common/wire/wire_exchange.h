@@ -7,7 +7,6 @@
 #ifndef CB_COMMON_WIRE_WIRE_EXCHANGE_H
 #define CB_COMMON_WIRE_WIRE_EXCHANGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"

@@ -19,7 +19,6 @@
 #ifndef CB_COMMON_WIRE_WIRE_QUEUE_H
 #define CB_COMMON_WIRE_WIRE_QUEUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"

@@ -12,7 +12,6 @@
 #ifndef CB_COMMON_WIRE_WIRE_TABLE_H
 #define CB_COMMON_WIRE_WIRE_TABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/cb_mem.h"

@@ -6,7 +6,6 @@
 #ifndef CB_CTL_BENCH_BENCH_CPU_H
 #define CB_CTL_BENCH_BENCH_CPU_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BENCH_SERVERS_MAX 32

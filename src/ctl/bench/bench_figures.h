@@ -8,7 +8,6 @@
 #ifndef CB_CTL_BENCH_BENCH_FIGURES_H
 #define CB_CTL_BENCH_BENCH_FIGURES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ctl/bench/bench_plan.h"

@@ -10,7 +10,6 @@
 #ifndef CB_CTL_BENCH_BENCH_LOAD_H
 #define CB_CTL_BENCH_BENCH_LOAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"

@@ -9,7 +9,6 @@
 #ifndef CB_CTL_BENCH_BENCH_LOOP_H
 #define CB_CTL_BENCH_BENCH_LOOP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ctl/bench/bench_figures.h"

@@ -5,7 +5,6 @@
 #ifndef CB_CTL_BENCH_BENCH_PLAN_H
 #define CB_CTL_BENCH_BENCH_PLAN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_limits.h"

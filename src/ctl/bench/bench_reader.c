@@ -1,5 +1,6 @@
 #include "ctl/bench/bench_reader.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 static void drop(struct cb_span *in, size_t len)
@@ -75,8 +76,7 @@ bool bench_parse_number(const char *text, uint64_t *out)
         return false;
     }
     for (const char *p = text; *p != '\0'; p++) {
-        if (*p < '0' || *p > '9' || __builtin_mul_overflow(v, 10, &v) ||
-            __builtin_add_overflow(v, (uint64_t)(*p - '0'), &v)) {
+        if (*p < '0' || *p > '9' || ckd_mul(&v, v, 10) || ckd_add(&v, v, (uint64_t)(*p - '0'))) {
             return false;
         }
     }

@@ -9,7 +9,6 @@
 #ifndef CB_CTL_BENCH_BENCH_READER_H
 #define CB_CTL_BENCH_BENCH_READER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_span.h"

@@ -6,8 +6,6 @@
 #ifndef CB_CTL_BENCH_BENCH_SOCKET_H
 #define CB_CTL_BENCH_BENCH_SOCKET_H
 
-#include <stdbool.h>
-
 /* Returns true for unix:/PATH, and for HOST:PORT addresses that are separated by commas. */
 bool bench_socket_is_valid(const char *addresses);
 /* Connects to the next of the addresses, in rotation. Returns a non-blocking descriptor. Every call

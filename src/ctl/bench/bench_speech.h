@@ -6,7 +6,6 @@
 #ifndef CB_CTL_BENCH_BENCH_SPEECH_H
 #define CB_CTL_BENCH_BENCH_SPEECH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_buf.h"

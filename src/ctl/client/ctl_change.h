@@ -7,8 +7,6 @@
 #ifndef CB_CTL_CLIENT_CTL_CHANGE_H
 #define CB_CTL_CLIENT_CTL_CHANGE_H
 
-#include <stdbool.h>
-
 #include "common/base/cb_assert.h"
 #include "common/rpc/rpc.h"
 #include "common/wire/wire_change.h"

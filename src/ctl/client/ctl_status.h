@@ -8,7 +8,6 @@
 #ifndef CB_CTL_CLIENT_CTL_STATUS_H
 #define CB_CTL_CLIENT_CTL_STATUS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -1,14 +1,11 @@
-# The dashboard's files go into the program as they are, each as a list of its bytes.
+# The dashboard's files go into the program as they are.
 file(GLOB page_files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/dashboard
   dashboard/*.html dashboard/*.css dashboard/*.js)
 foreach(name ${page_files})
-  file(READ dashboard/${name} hex HEX)
-  string(REGEX REPLACE "(..)" "0x\\1," bytes ${hex})
   string(MAKE_C_IDENTIFIER ${name} array)
-  string(APPEND arrays "static const unsigned char ${array}[] = {${bytes}};\n")
+  string(APPEND arrays "static const unsigned char ${array}[] = {\n#embed \"${CMAKE_CURRENT_SOURCE_DIR}/dashboard/${name}\"\n};\n")
   string(REGEX MATCH "[a-z]+$" type ${name})
   string(APPEND rows " X(\"${name}\", ${type}, ${array})")
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS dashboard/${name})
 endforeach()
 file(GENERATE OUTPUT generated/ctl/cmd/dashboard/dashboard_page.h CONTENT "${arrays}#define DASHBOARD_FILES(X)${rows}\n")
 

@@ -6,7 +6,7 @@
 #include "ctl/client/ctl_admin.h"
 #include "ctl/jobs/jobs_route.h"
 
-_Static_assert(CTL_BATCH_MAX <= CB_OPERATIONS_MAX, "a batch is one call");
+static_assert(CTL_BATCH_MAX <= CB_OPERATIONS_MAX, "a batch is one call");
 
 bool by_nodes_read(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out)
 {

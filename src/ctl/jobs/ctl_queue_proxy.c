@@ -5,7 +5,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/jobs_route.h"
 
-_Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before any reply");
+static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before any reply");
 
 /* ---- jobs ---- */
 

@@ -7,7 +7,6 @@
 #define CB_CTL_LOCAL_CTL_CLUSTER_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "common/base/cb_assert.h"

@@ -6,7 +6,6 @@
 #ifndef CB_CTL_LOCAL_CTL_NET_H
 #define CB_CTL_LOCAL_CTL_NET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* True when nothing listens on 127.0.0.1:port and one could. */

@@ -177,7 +177,7 @@ static void log_path(const struct ctl_cluster *c, const struct ctl_daemon *d, ch
 
 /* In the child: only async-signal-safe calls. Its own session keeps Ctrl-C of the terminal away;
  * the signals that this tool waits for are blocked in it, and must not be in a daemon. */
-static _Noreturn void become(char **argv, int log)
+[[noreturn]] static void become(char **argv, int log)
 {
     sigset_t none;
     (void)sigemptyset(&none); /* cannot fail */

@@ -6,8 +6,6 @@
 #ifndef CB_CTL_LOCAL_CTL_PROCESS_H
 #define CB_CTL_LOCAL_CTL_PROCESS_H
 
-#include <stdbool.h>
-
 #include "ctl/local/ctl_cluster.h"
 
 /* Starts these daemons of `c`, and saves the cluster with their process ids. If this fails or the

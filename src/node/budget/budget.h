@@ -9,7 +9,6 @@
 #ifndef CB_NODE_BUDGET_BUDGET_H
 #define CB_NODE_BUDGET_BUDGET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

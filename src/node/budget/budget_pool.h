@@ -10,7 +10,6 @@
 #ifndef CB_NODE_BUDGET_BUDGET_POOL_H
 #define CB_NODE_BUDGET_BUDGET_POOL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_list.h"

@@ -167,7 +167,7 @@ struct jsm *core_make_machine(const struct core *c);
 
 /* `longest`, or the time since then when that is longer. Returns that time. */
 uint64_t core_note_longest(const struct core *c, uint64_t *longest, uint64_t since_ns);
-_Noreturn void core_die(struct core *c, const char *fmt, ...) CB_PRINTF(2, 3);
+[[noreturn]] void core_die(struct core *c, const char *fmt, ...) CB_PRINTF(2, 3);
 
 /* `ids`: all members, this one too if it is one. */
 void core_take_members(struct core *c, const uint64_t *ids, size_t count);

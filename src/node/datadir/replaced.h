@@ -11,7 +11,6 @@
 #ifndef CB_NODE_DATADIR_REPLACED_H
 #define CB_NODE_DATADIR_REPLACED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "node/store/store_result.h"

@@ -13,7 +13,6 @@
 #ifndef CB_NODE_ENTRY_ENTRY_H
 #define CB_NODE_ENTRY_ENTRY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "node/jsm/jsm.h"

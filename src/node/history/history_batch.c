@@ -4,11 +4,11 @@
 
 static size_t size_of(const struct history_item *item)
 {
-    size_t size = sizeof(*item) + _Alignof(struct history_item) - 1;
+    size_t size = sizeof(*item) + alignof(struct history_item) - 1;
     for (size_t i = 0; i < HISTORY_TEXT_END; i++) {
         size += item->lens[i];
     }
-    return size - size % _Alignof(struct history_item);
+    return size - size % alignof(struct history_item);
 }
 
 void history_batch_add_event(struct cb_buf *batch,

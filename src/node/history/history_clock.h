@@ -8,7 +8,6 @@
 #ifndef CB_NODE_HISTORY_HISTORY_CLOCK_H
 #define CB_NODE_HISTORY_HISTORY_CLOCK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

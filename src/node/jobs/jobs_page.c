@@ -14,9 +14,9 @@
 #include "node/jsm/jsm_workers.h"
 #include "node/tubes/tube_row.h"
 
-_Static_assert((int)WIRE_ORDER_NEWEST == (int)JSM_ORDER_NEWEST &&
-                   (int)WIRE_ORDER_PRIORITY == (int)JSM_ORDER_PRIORITY,
-               "orders are numbered alike");
+static_assert((int)WIRE_ORDER_NEWEST == (int)JSM_ORDER_NEWEST &&
+                  (int)WIRE_ORDER_PRIORITY == (int)JSM_ORDER_PRIORITY,
+              "orders are numbered alike");
 
 static uint64_t age_ms(const struct proposer_reading *r, const struct jsm_job_view *job)
 {
@@ -107,8 +107,8 @@ static void add_tube(struct wire_tube_page *page,
 
 /* Limits the rows for tubes of which only dead letters are left. */
 #define ORIGINS_MAX 1024
-_Static_assert(JSM_ACTIVITY_ENDED_MAX + ORIGINS_MAX < WIRE_PAGE_ROWS_MAX,
-               "a page also has existing tubes");
+static_assert(JSM_ACTIVITY_ENDED_MAX + ORIGINS_MAX < WIRE_PAGE_ROWS_MAX,
+              "a page also has existing tubes");
 
 struct recent_tubes {
     struct wire_tube_page *page;
@@ -200,7 +200,7 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
 
 /* ---- policies ---- */
 
-_Static_assert(CB_ACTION_END <= WIRE_ACTIONS_MAX, "every count is sent");
+static_assert(CB_ACTION_END <= WIRE_ACTIONS_MAX, "every count is sent");
 
 void jobs_page_of_policies(const struct jsm *machine, struct cb_span ns, struct cb_buf *out)
 {
@@ -287,7 +287,7 @@ void jobs_page_of_schedules(const struct jsm *machine,
 
 /* ---- workers ---- */
 
-_Static_assert(JSM_WORKER_ITEMS_MAX == WIRE_WORKER_ITEMS_MAX, "a row holds a view");
+static_assert(JSM_WORKER_ITEMS_MAX == WIRE_WORKER_ITEMS_MAX, "a row holds a view");
 
 struct workers {
     struct wire_worker_page page;

@@ -13,7 +13,6 @@
 #ifndef CB_NODE_JSM_JSM_H
 #define CB_NODE_JSM_JSM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_command.h"

@@ -9,7 +9,6 @@
 #ifndef CB_NODE_JSM_JSM_LIMITS_H
 #define CB_NODE_JSM_JSM_LIMITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct jsm;

@@ -16,7 +16,6 @@
 #ifndef CB_NODE_LINK_LINK_H
 #define CB_NODE_LINK_LINK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

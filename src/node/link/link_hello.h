@@ -8,8 +8,6 @@
 #ifndef CB_NODE_LINK_LINK_HELLO_H
 #define CB_NODE_LINK_LINK_HELLO_H
 
-#include <stdbool.h>
-
 #include "common/base/cb_assert.h"
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"

@@ -9,7 +9,6 @@
 #ifndef CB_NODE_LINK_LINK_STREAM_H
 #define CB_NODE_LINK_LINK_STREAM_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "common/base/cb_assert.h"

@@ -26,7 +26,7 @@ struct write {
     bool is_done;
 };
 
-_Noreturn void log_fail(struct log *l, const char *what, const char *name, int error)
+[[noreturn]] void log_fail(struct log *l, const char *what, const char *name, int error)
 {
     char sentence[LOG_SENTENCE_MAX];
     (void)snprintf(sentence, sizeof sentence,

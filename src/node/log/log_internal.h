@@ -151,7 +151,7 @@ struct log {
 void log_take_base(struct log *l, const struct log_base *base, uint64_t keep);
 /* Writes what waits, as far as there is a place for it. */
 void log_submit(struct log *l);
-_Noreturn void log_fail(struct log *l, const char *what, const char *name, int error);
+[[noreturn]] void log_fail(struct log *l, const char *what, const char *name, int error);
 void log_name_open(char out[static LOG_NAME_MAX], uint64_t number);
 void log_name_full(char out[static LOG_NAME_MAX], uint64_t first_seq, uint64_t last_seq);
 

@@ -22,7 +22,6 @@
 #ifndef CB_NODE_LOG_LOG_RECORD_H
 #define CB_NODE_LOG_LOG_RECORD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"

@@ -8,7 +8,6 @@
 #ifndef CB_NODE_LOG_LOG_SCRUB_H
 #define CB_NODE_LOG_LOG_SCRUB_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/cb_assert.h"

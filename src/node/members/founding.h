@@ -18,7 +18,6 @@
 #ifndef CB_NODE_MEMBERS_FOUNDING_H
 #define CB_NODE_MEMBERS_FOUNDING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

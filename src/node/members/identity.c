@@ -91,7 +91,7 @@ static void set_note(const struct identity *me, const char *name, const char *te
     }
 }
 
-_Noreturn static void die_damaged(const struct identity *me, const char *note)
+[[noreturn]] static void die_damaged(const struct identity *me, const char *note)
 {
     identity_die(me, "the metadata record \"%s\" in %s/state is corrupt or missing. %s", note,
                  me->config.data_dir, cb_recovery_advice());

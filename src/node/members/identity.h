@@ -73,7 +73,7 @@ void identity_set_roster(struct identity *me, const struct roster *roster);
 /* The state in this directory is wrong: every later start ends with that sentence. */
 void identity_condemn(struct identity *me, const char *sentence);
 
-_Noreturn void identity_die(const struct identity *me, const char *fmt, ...) CB_PRINTF(2, 3);
-_Noreturn void identity_die_removed(const struct identity *me);
+[[noreturn]] void identity_die(const struct identity *me, const char *fmt, ...) CB_PRINTF(2, 3);
+[[noreturn]] void identity_die_removed(const struct identity *me);
 
 #endif

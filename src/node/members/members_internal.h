@@ -94,7 +94,7 @@ bool members_twin_is_alone(struct members_twin *t, const struct members_view *v)
 bool members_twin_is_copy(struct members_twin *t,
                           const struct members_view *v,
                           const struct wire_identify_request *asker);
-_Noreturn void members_twin_die(const struct identity *me, const char *other);
+[[noreturn]] void members_twin_die(const struct identity *me, const char *other);
 
 /* ---- members_orphan.c: a member that hears of no leader ---- */
 

@@ -15,7 +15,7 @@
 #define SCRUB_PERIOD_NS (CB_NS_PER_S * 3600 * 24)
 #define AT(member) offsetof(struct node_options, member)
 
-_Static_assert(AT(config) == 0, "see cb_config.h");
+static_assert(AT(config) == 0, "see cb_config.h");
 
 static const struct cb_option table[] = {
     CB_CONFIG_OPTIONS(CONFIG_FILE),

@@ -6,7 +6,6 @@
 #ifndef CB_NODE_OPTIONS_NODE_OPTIONS_H
 #define CB_NODE_OPTIONS_NODE_OPTIONS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

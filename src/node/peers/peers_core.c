@@ -76,11 +76,11 @@ void peers_core_heard(struct core *c, const struct peer *peer)
 
 /* The core numbers results from 0, the wire, where 0 is none, from 1. */
 #define WIRE_OF_CORE 1
-_Static_assert((int)CORE_STATE_PART + WIRE_OF_CORE == (int)WIRE_STATE_PART, "same results");
-_Static_assert((int)CORE_STATE_BEHIND + WIRE_OF_CORE == (int)WIRE_STATE_BEHIND, "same results");
-_Static_assert((int)CORE_STATE_UNKNOWN + WIRE_OF_CORE == (int)WIRE_STATE_UNKNOWN, "same results");
-_Static_assert((int)CORE_STATE_FAILED + WIRE_OF_CORE == (int)WIRE_STATE_FAILED, "same results");
-_Static_assert((int)WIRE_STATE_FAILED + 1 == (int)WIRE_STATE_RESULT_END, "same results");
+static_assert((int)CORE_STATE_PART + WIRE_OF_CORE == (int)WIRE_STATE_PART, "same results");
+static_assert((int)CORE_STATE_BEHIND + WIRE_OF_CORE == (int)WIRE_STATE_BEHIND, "same results");
+static_assert((int)CORE_STATE_UNKNOWN + WIRE_OF_CORE == (int)WIRE_STATE_UNKNOWN, "same results");
+static_assert((int)CORE_STATE_FAILED + WIRE_OF_CORE == (int)WIRE_STATE_FAILED, "same results");
+static_assert((int)WIRE_STATE_FAILED + 1 == (int)WIRE_STATE_RESULT_END, "same results");
 
 static void on_part(void *ctx, const struct peers_result *result)
 {

@@ -6,7 +6,6 @@
 #ifndef CB_NODE_PEERS_PEERS_NET_H
 #define CB_NODE_PEERS_PEERS_NET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_buf.h"

@@ -57,7 +57,6 @@
 #ifndef CB_NODE_PROPOSER_PROP_CLOCK_H
 #define CB_NODE_PROPOSER_PROP_CLOCK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_limits.h"

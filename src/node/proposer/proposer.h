@@ -12,7 +12,6 @@
 #ifndef CB_NODE_PROPOSER_PROPOSER_H
 #define CB_NODE_PROPOSER_PROPOSER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"

@@ -15,7 +15,6 @@
 #ifndef CB_NODE_REPLICA_REPLICA_H
 #define CB_NODE_REPLICA_REPLICA_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,8 +11,6 @@
 #ifndef CB_NODE_REPLICA_REPLICA_FRAME_H
 #define CB_NODE_REPLICA_REPLICA_FRAME_H
 
-#include <stdbool.h>
-
 #include "common/base/cb_assert.h"
 #include "common/base/cb_span.h"
 

@@ -232,7 +232,7 @@ struct replica {
  * changed, at a moment when libraft may be called again. */
 void replica_enter(struct replica *r);
 void replica_leave(struct replica *r);
-_Noreturn void replica_die(struct replica *r, const char *fmt, ...) CB_PRINTF(2, 3);
+[[noreturn]] void replica_die(struct replica *r, const char *fmt, ...) CB_PRINTF(2, 3);
 struct replica *replica_of_io(const struct raft_io *io);
 uint64_t replica_now_ms(struct replica *r);
 /* One voter per member; `out` is to be closed. */

@@ -6,8 +6,8 @@
 #include "node/replica/replica_internal.h"
 #include "node/replica/replica_wire.h"
 
-_Static_assert(CB_RAFT_APPEND_BYTES <= CB_LINK_FRAME_MAX / 2, "an append fits into a frame");
-_Static_assert(CB_ENTRY_SIZE_MAX <= CB_LINK_FRAME_MAX / 2, "an entry fits into a frame");
+static_assert(CB_RAFT_APPEND_BYTES <= CB_LINK_FRAME_MAX / 2, "an append fits into a frame");
+static_assert(CB_ENTRY_SIZE_MAX <= CB_LINK_FRAME_MAX / 2, "an entry fits into a frame");
 
 /* With less on its way what is sent again costs nothing. */
 #define TRAVELS_MIN (64 * CB_KIB)

@@ -12,9 +12,9 @@
 #include <limits.h>
 
 #define MASK (REPLICA_SIZES - 1)
-_Static_assert((REPLICA_SIZES & MASK) == 0, "an index is taken modulo a power of two");
-_Static_assert(CB_RAFT_SNAPSHOT_THRESHOLD + CB_RAFT_SNAPSHOT_TRAILING <= REPLICA_SIZES,
-               "the sizes of the entries are known unless the log is extended");
+static_assert((REPLICA_SIZES & MASK) == 0, "an index is taken modulo a power of two");
+static_assert(CB_RAFT_SNAPSHOT_THRESHOLD + CB_RAFT_SNAPSHOT_TRAILING <= REPLICA_SIZES,
+              "the sizes of the entries are known unless the log is extended");
 
 /* Memory that libraft uses for an entry in addition to its bytes. */
 #define ENTRY_OVERHEAD 128

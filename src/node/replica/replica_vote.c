@@ -18,7 +18,7 @@
 
 /* ---- storing ---- */
 
-static _Noreturn void die(struct replica *r, uint64_t term, int error)
+[[noreturn]] static void die(struct replica *r, uint64_t term, int error)
 {
     replica_die(r, "storing term %llu and the vote in it failed: %s; %s, then restart this node",
                 (unsigned long long)term, strerror(error), cb_errno_advice(error));

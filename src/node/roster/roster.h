@@ -7,7 +7,6 @@
 #ifndef CB_NODE_ROSTER_ROSTER_H
 #define CB_NODE_ROSTER_ROSTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #ifndef CB_NODE_SCHEDULER_WALL_CLOCKS_H
 #define CB_NODE_SCHEDULER_WALL_CLOCKS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/cb_limits.h"

@@ -6,10 +6,9 @@ cb_library(nd_service
 
 # The descriptors that server reflection returns.
 file(GLOB protos ${CMAKE_SOURCE_DIR}/proto/*.proto)
-add_custom_command(OUTPUT descriptors.c
+add_custom_command(OUTPUT descriptors.pb
   COMMAND ${PROTOC} --descriptor_set_out=descriptors.pb --proto_path=${CMAKE_SOURCE_DIR}/proto ${protos}
-  COMMAND ${CMAKE_COMMAND} -P ${CMAKE_CURRENT_SOURCE_DIR}/descriptors.cmake
-  DEPENDS ${protos} descriptors.cmake
+  DEPENDS ${protos}
   VERBATIM)
-add_library(nd_service_descriptors STATIC ${CMAKE_CURRENT_BINARY_DIR}/descriptors.c)
-target_link_libraries(nd_service PRIVATE nd_service_descriptors)
+target_sources(nd_service PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/descriptors.pb)
+target_compile_options(nd_service PRIVATE "--embed-dir=${CMAKE_CURRENT_BINARY_DIR}")

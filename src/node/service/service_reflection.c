@@ -6,12 +6,13 @@
 #define REQUEST_MAX 4096
 
 /* A FileDescriptorSet of proto/. */
-extern const unsigned char service_descriptors[];
-extern const size_t service_descriptors_len;
+static const unsigned char descriptors[] = {
+#embed "descriptors.pb"
+};
 
 static void on_message(void *ctx, struct rpc_stream *s, struct cb_span request)
 {
-    struct cb_span files = cb_span(service_descriptors, service_descriptors_len);
+    struct cb_span files = cb_span(descriptors, sizeof(descriptors));
     struct cb_buf reply = CB_BUF_NULL;
     (void)ctx;
     if (!rpc_stream_can_send(s)) {

@@ -6,7 +6,6 @@
 #ifndef CB_NODE_STORE_STORE_BATCH_H
 #define CB_NODE_STORE_STORE_BATCH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

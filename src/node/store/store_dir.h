@@ -19,8 +19,6 @@
 
 #include "node/store/store_result.h"
 
-#include <stdbool.h>
-
 #define STORE_FORMAT 1u /* of the directory; an older program refuses a newer one */
 
 #define STORE_DB "db"

@@ -20,7 +20,7 @@
 /* LMDB's own default. One slot per read transaction: of the copies and, while they run, of other
  * calls that read. */
 #define READERS_MAX 126
-_Static_assert(2 * CB_STORE_COPIES_MAX <= READERS_MAX, "half of the slots are for short calls");
+static_assert(2 * CB_STORE_COPIES_MAX <= READERS_MAX, "half of the slots are for short calls");
 /* Limits the page size with an LMDB before 0.9.30, which fails to split larger ones (ITS#9806). */
 #define OLD_LMDB_PAGE_MAX 4096
 #define ROOT_PAGE_SIZE_AT 40

@@ -9,7 +9,7 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_stderr.h"
 
-static _Thread_local const struct store_guard *volatile innermost; /* read by the handler */
+static thread_local const struct store_guard *volatile innermost; /* read by the handler */
 
 static pthread_mutex_t mu = PTHREAD_MUTEX_INITIALIZER;
 static unsigned n_guards; /* of all threads; guarded by `mu` */

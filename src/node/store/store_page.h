@@ -12,7 +12,7 @@
 #include "common/base/cb_bytes.h"
 #include "node/store/store_pages.h"
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "LMDB writes in the machine's own order");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "LMDB writes in the machine's own order");
 
 #define STORE_PAGE_DEPTH_MAX 32 /* LMDB's CURSOR_STACK */
 

@@ -40,7 +40,7 @@ enum store_result
 store_fail_errno(struct store_error *err, int code, const char *path, const char *what);
 
 /* Ends the process with the error and the advice that fits `result`. */
-_Noreturn void store_die(enum store_result result, const struct store_error *err);
+[[noreturn]] void store_die(enum store_result result, const struct store_error *err);
 
 /* Whose directory a store is. */
 struct store_identity {

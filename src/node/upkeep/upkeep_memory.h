@@ -7,7 +7,6 @@
 #ifndef CB_NODE_UPKEEP_UPKEEP_MEMORY_H
 #define CB_NODE_UPKEEP_UPKEEP_MEMORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct uv_loop_s;

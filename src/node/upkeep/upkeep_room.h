@@ -11,8 +11,6 @@
 #ifndef CB_NODE_UPKEEP_UPKEEP_ROOM_H
 #define CB_NODE_UPKEEP_UPKEEP_ROOM_H
 
-#include <stdbool.h>
-
 struct upkeep_room;
 struct uv_loop_s;
 

@@ -10,7 +10,6 @@
 #ifndef CB_NODE_UPKEEP_UPKEEP_SCRUB_H
 #define CB_NODE_UPKEEP_UPKEEP_SCRUB_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cb_clock;

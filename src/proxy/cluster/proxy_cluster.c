@@ -139,7 +139,7 @@ static void watch_closed(void *ctx, uint32_t node)
 }
 
 /* Another process cannot have the same name and listeners on this host while this one serves. */
-static _Noreturn void superseded(void *ctx, struct cb_span address)
+[[noreturn]] static void superseded(void *ctx, struct cb_span address)
 {
     struct proxy_cluster *p = ctx;
     if (p->may_rename && proxy_identity_rename(p->identity)) {

@@ -13,7 +13,6 @@
 #ifndef CB_PROXY_ENGINE_ENGINE_H
 #define CB_PROXY_ENGINE_ENGINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_buf.h"

@@ -8,7 +8,6 @@
 #ifndef CB_PROXY_IDENTITY_PROXY_STATE_H
 #define CB_PROXY_IDENTITY_PROXY_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"

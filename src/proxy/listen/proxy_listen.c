@@ -15,7 +15,7 @@
 
 #define STORED_PREFIX "stored-listener-"
 
-static _Noreturn void die_of(const struct cb_buf *error)
+[[noreturn]] static void die_of(const struct cb_buf *error)
 {
     cb_die("coolbeans-proxy: %.*s", (int)cb_buf_len(error), (const char *)cb_buf_span(error).ptr);
 }

@@ -6,7 +6,6 @@
 #ifndef CB_PROXY_LOOP_PROXY_LOOP_H
 #define CB_PROXY_LOOP_PROXY_LOOP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -7,7 +7,6 @@
 #define CB_PROXY_MIGRATE_MIGRATE_SHARED_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Limits the watch lists that get a group. Other workers poll beanstalkd every second. */

@@ -12,7 +12,7 @@
 #define STR_(x) #x
 #define RESTART_DRAIN STR(PROXY_DRAIN_RESTART_S) "s"
 
-_Static_assert(AT(config) == 0, "see cb_config.h");
+static_assert(AT(config) == 0, "see cb_config.h");
 
 static const struct cb_option table[] = {
     CB_CONFIG_OPTIONS(CONFIG_FILE),

@@ -6,7 +6,6 @@
 #ifndef CB_PROXY_OPTIONS_PROXY_OPTIONS_H
 #define CB_PROXY_OPTIONS_PROXY_OPTIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"

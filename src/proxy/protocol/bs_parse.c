@@ -3,7 +3,7 @@
 #include "common/base/cb_math.h"
 #include "proxy/protocol/bs_line.h"
 
-_Static_assert(CB_LINE_MAX <= UINT8_MAX, "line_len is one byte");
+static_assert(CB_LINE_MAX <= UINT8_MAX, "line_len is one byte");
 
 #define NOT_FOUND SIZE_MAX
 

@@ -11,7 +11,6 @@
 #ifndef CB_PROXY_SERVER_SERVER_H
 #define CB_PROXY_SERVER_SERVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

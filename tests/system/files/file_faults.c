@@ -13,7 +13,6 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,7 +35,7 @@ static struct control {
     char calls[CALLS_MAX][NAME_SIZE];
 } * control;
 
-#define REAL(function) (__extension__(__typeof__(&function)) dlsym(RTLD_NEXT, #function))
+#define REAL(function) (__extension__(typeof(&function)) dlsym(RTLD_NEXT, #function))
 
 __attribute__((constructor)) static void map_control(void)
 {

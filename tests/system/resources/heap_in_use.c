@@ -13,7 +13,7 @@
 
 #define SAMPLE_US 20000
 
-static _Noreturn void *sample(void *file)
+[[noreturn]] static void *sample(void *file)
 {
     volatile uint64_t *bytes = file;
     for (;;) {

@@ -80,7 +80,7 @@ static void run_http(void *loop)
     (void)uv_run(loop, UV_RUN_DEFAULT);
 }
 
-static _Noreturn void serve_calls(struct dashboard *d)
+[[noreturn]] static void serve_calls(struct dashboard *d)
 {
     for (;;) {
         struct dashboard_call *call =

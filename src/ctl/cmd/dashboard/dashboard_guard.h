@@ -7,8 +7,6 @@
 #ifndef CB_CTL_CMD_DASHBOARD_DASHBOARD_GUARD_H
 #define CB_CTL_CMD_DASHBOARD_DASHBOARD_GUARD_H
 
-#include <stdbool.h>
-
 #define DASHBOARD_PREFIX_LEN 34
 
 struct dashboard_guard {

@@ -6,8 +6,6 @@
 #ifndef CB_CTL_CMD_HEALTH_DOCTOR_STOP_H
 #define CB_CTL_CMD_HEALTH_DOCTOR_STOP_H
 
-#include <stdbool.h>
-
 #include "ctl/client/ctl_targets.h"
 
 struct doctor_stop_request {

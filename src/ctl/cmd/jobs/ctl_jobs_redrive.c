@@ -10,7 +10,7 @@ struct redrive_options {
     uint64_t rate;
 };
 
-_Static_assert(CB_OPTION_LIST_MAX == 16, "the help of --id states it");
+static_assert(CB_OPTION_LIST_MAX == 16, "the help of --id states it");
 
 struct run {
     struct ctl_policies policies;

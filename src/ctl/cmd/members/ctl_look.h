@@ -6,7 +6,6 @@
 #ifndef CB_CTL_CMD_MEMBERS_CTL_LOOK_H
 #define CB_CTL_CMD_MEMBERS_CTL_LOOK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"

@@ -7,8 +7,6 @@
 #ifndef CB_CTL_CMD_MEMBERS_CTL_OPERATE_H
 #define CB_CTL_CMD_MEMBERS_CTL_OPERATE_H
 
-#include <stdbool.h>
-
 #include "ctl/client/ctl_change.h"
 
 struct ctl_operate_options {

@@ -4,7 +4,7 @@
 #include "common/base/cb_hash.h"
 
 #define VERSION 1
-_Static_assert(25 + BATCH_MAX * 14 <= CB_SOURCE_NOTE_MAX, "a journal fits into a note");
+static_assert(25 + BATCH_MAX * 14 <= CB_SOURCE_NOTE_MAX, "a journal fits into a note");
 
 static uint32_t digest_of(const struct archive_job *job)
 {

@@ -204,7 +204,7 @@ static bool name_listeners(const struct supervisor *s)
 }
 
 /* Replaces the variables that a service manager has set for the supervisor. */
-static _Noreturn void become_daemon(const struct supervisor *s, const struct supervisor_child *c)
+[[noreturn]] static void become_daemon(const struct supervisor *s, const struct supervisor_child *c)
 {
     if (setenv("NOTIFY_SOCKET", s->notify_socket, 1) == 0 &&
         setenv(CB_INSTALLATION_VARIABLE, cb_installation_name(CB_INSTALLATION_SERVE), 1) == 0 &&
@@ -380,7 +380,7 @@ static bool read_notification(struct supervisor *s)
 {
     char text[128];
     struct ucred sender = {0};
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(sender))];
+    alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(sender))];
     struct iovec data = {.iov_base = text, .iov_len = sizeof(text) - 1};
     struct msghdr message = {.msg_iov = &data,
                              .msg_iovlen = 1,

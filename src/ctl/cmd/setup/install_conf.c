@@ -88,7 +88,7 @@ static struct path path_of(int fd)
     return files_path("/proc/self/fd/%d", fd);
 }
 
-_Noreturn static void exec_check(const struct install_daemon *d, int conf, int cert, int output)
+[[noreturn]] static void exec_check(const struct install_daemon *d, int conf, int cert, int output)
 {
     bool is_node = d->role == TLS_ROLE_NODE;
     struct cb_buf flags = CB_BUF_NULL;

@@ -19,7 +19,7 @@
 /* No event shows that the queue of a Unix socket has space again. */
 #define QUEUE_POLL_NS (5 * CB_NS_PER_MS)
 
-_Static_assert(sizeof(struct work_dial_addresses) <= PIPE_BUF, "the write must be atomic");
+static_assert(sizeof(struct work_dial_addresses) <= PIPE_BUF, "the write must be atomic");
 
 /* ---- names ---- */
 

@@ -8,7 +8,6 @@
 #define CB_CTL_CMD_WORK_WORK_DIAL_H
 
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/sys/cb_resolve.h"

@@ -61,7 +61,7 @@ static void add_listed(struct tree *t, int list_fd)
 /* Each thread lists its own children. opendir would allocate. */
 static void add_children(struct tree *t, pid_t parent)
 {
-    _Alignas(struct dirent64) char entries[1024];
+    alignas(struct dirent64) char entries[1024];
     char path[64];
     (void)snprintf(path, sizeof(path), "/proc/%d/task", parent);
     int tasks = open(path, O_RDONLY | O_DIRECTORY);
@@ -102,7 +102,7 @@ static void signal_descendants(pid_t group, int number)
     }
 }
 
-static _Noreturn void fail_to_start(const struct work_guard *g)
+[[noreturn]] static void fail_to_start(const struct work_guard *g)
 {
     const struct work_report report = {.how = WORK_NOT_STARTED, .status = errno, .is_final = true};
     (void)send(g->socket, &report, sizeof(report), MSG_NOSIGNAL);
@@ -110,7 +110,7 @@ static _Noreturn void fail_to_start(const struct work_guard *g)
 }
 
 /* Like a shell, execvpe runs a script without #! by sh. */
-static _Noreturn void run_command(const struct work_guard *g, pid_t group)
+[[noreturn]] static void run_command(const struct work_guard *g, pid_t group)
 {
     sigset_t none;
     for (int number = 1; number < NSIG; number++) {

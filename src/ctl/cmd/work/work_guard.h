@@ -32,6 +32,6 @@ struct work_report {
 };
 
 /* Runs in the new process. */
-_Noreturn void work_guard_run(struct work_guard *g);
+[[noreturn]] void work_guard_run(struct work_guard *g);
 
 #endif

@@ -6,7 +6,6 @@
 #ifndef CB_CTL_CMD_WORK_WORK_SLOT_H
 #define CB_CTL_CMD_WORK_WORK_SLOT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Limits a waiting reserve, so that a slot notices a host that has vanished. */

@@ -6,7 +6,6 @@
 #ifndef CB_CTL_CMD_WORK_WORK_STREAK_H
 #define CB_CTL_CMD_WORK_WORK_STREAK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The waits begin once this many different jobs have failed, so one bad job delays no other. */

@@ -6,8 +6,8 @@
 #include "node/jsm/records/records.h"
 #include "node/jsm/seam/seam.h"
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
-               "digests are taken over little-endian words");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
+              "digests are taken over little-endian words");
 
 static void digest_item(struct jsm *m, const struct jsm_item *item)
 {

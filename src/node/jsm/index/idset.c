@@ -6,7 +6,7 @@
 /* A word is stored in place of a pointer. A bit at height 0 is an id, and a bit above that stands
  * for a word that is not empty. */
 enum { SHIFT = 5, BITS = 1 << SHIFT, HEIGHTS = 11 };
-_Static_assert((CB_ID_MAX + 1) >> (SHIFT * HEIGHTS) == 0, "the tree has one root");
+static_assert((CB_ID_MAX + 1) >> (SHIFT * HEIGHTS) == 0, "the tree has one root");
 
 static uint64_t key_of(unsigned height, uint64_t index)
 {

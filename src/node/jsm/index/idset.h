@@ -6,8 +6,6 @@
 #ifndef CB_NODE_JSM_INDEX_IDSET_H
 #define CB_NODE_JSM_INDEX_IDSET_H
 
-#include <stdbool.h>
-
 #include "common/base/cb_map.h"
 
 /* Adds the id if it is absent, and removes it otherwise. */

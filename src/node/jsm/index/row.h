@@ -10,7 +10,6 @@
 #ifndef CB_NODE_JSM_INDEX_ROW_H
 #define CB_NODE_JSM_INDEX_ROW_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_heap.h"

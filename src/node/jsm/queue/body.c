@@ -15,8 +15,8 @@ struct evicted {
     uint64_t hash; /* of its record */
 };
 
-_Static_assert(sizeof(struct evicted) <= JSM_BODY_EVICT_MIN, "an eviction saves memory");
-_Static_assert(JSM_BODY_KEY_SIZE == JSM_KEY_SIZE, "jsm.h repeats the size of a key");
+static_assert(sizeof(struct evicted) <= JSM_BODY_EVICT_MIN, "an eviction saves memory");
+static_assert(JSM_BODY_KEY_SIZE == JSM_KEY_SIZE, "jsm.h repeats the size of a key");
 
 void jsm_bodies_init(struct jsm *m)
 {

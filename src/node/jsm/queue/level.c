@@ -1,7 +1,7 @@
 /* The feature level, and the rules that follow from it (jsm_rule.def). */
 #include "node/jsm/queue/machine.h"
 
-_Static_assert(JSM_RULE_END <= 64, "a machine keeps its rules in one word");
+static_assert(JSM_RULE_END <= 64, "a machine keeps its rules in one word");
 
 uint32_t jsm_rule_level(enum jsm_rule rule)
 {

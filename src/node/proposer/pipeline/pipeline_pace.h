@@ -9,7 +9,6 @@
 #ifndef CB_NODE_PROPOSER_PIPELINE_PIPELINE_PACE_H
 #define CB_NODE_PROPOSER_PIPELINE_PIPELINE_PACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "node/jsm/jsm.h"

@@ -7,7 +7,7 @@
 #define ANSWER_SIZE 64u
 #define BLOCKED_MAX 16u
 
-_Static_assert(sizeof(struct read) <= READS_BYTES_EACH, "the memory of a read is counted");
+static_assert(sizeof(struct read) <= READS_BYTES_EACH, "the memory of a read is counted");
 
 struct reads *
 reads_create(struct prop_context *ctx, struct pipeline *pipeline, struct sessions *sessions)

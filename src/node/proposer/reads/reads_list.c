@@ -117,7 +117,7 @@ answer_whole(const struct reader *rd, const struct read *r, struct wire_read_res
     out->n_tubes = out->found ? n : 0;
 }
 
-_Static_assert(CB_TUBE_NAME_MAX <= UINT8_MAX, "a length is a byte");
+static_assert(CB_TUBE_NAME_MAX <= UINT8_MAX, "a length is a byte");
 
 static void copy_names(const struct reader *rd, struct list_copy *l)
 {

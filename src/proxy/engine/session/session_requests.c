@@ -134,7 +134,7 @@ bool session_is_idle(const struct session *s)
     return s->queue.len == 0 && s->reads.by_id.len == 0;
 }
 
-_Static_assert((int)BS_COUNTER_COUNT == (int)WIRE_COUNTER_COUNT, "both from cb_counter.def");
+static_assert((int)BS_COUNTER_COUNT == (int)WIRE_COUNTER_COUNT, "both from cb_counter.def");
 
 void session_count(struct session *s, enum bs_op op)
 {

@@ -2,7 +2,6 @@
 #ifndef CB_TESTS_UNIT_COMMON_RPC_RPC_SOCKETS_H
 #define CB_TESTS_UNIT_COMMON_RPC_RPC_SOCKETS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct socket_state {

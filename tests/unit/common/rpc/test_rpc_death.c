@@ -61,7 +61,7 @@ static const struct rpc_method methods[] = {
 };
 
 /* Serves until it is killed. */
-static _Noreturn void serve(int out)
+[[noreturn]] static void serve(int out)
 {
     uv_loop_t loop;
     uint16_t port = 0;
@@ -85,7 +85,7 @@ static _Noreturn void serve(int out)
 }
 
 /* Opens a stream to the port that it reads, until it is killed. */
-static _Noreturn void follow(int in)
+[[noreturn]] static void follow(int in)
 {
     struct fixture f;
     uint16_t port = 0;

@@ -3,7 +3,6 @@
 #include "common/wire/wire_arena.h"
 
 #include <setjmp.h>
-#include <stdalign.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>

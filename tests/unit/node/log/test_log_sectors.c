@@ -17,8 +17,8 @@
 static uint32_t sector_size;
 static bool is_direct;
 
-__typeof__(statx) __wrap_statx;
-__typeof__(fcntl) __wrap_fcntl;
+typeof(statx) __wrap_statx;
+typeof(fcntl) __wrap_fcntl;
 
 int __wrap_statx(int dir, const char *path, int flags, unsigned mask, struct statx *out)
 {

@@ -63,7 +63,7 @@ static struct log *raft_log;
 static struct cb_rng rng;
 static uint8_t pattern[BODY_MAX + 256];
 
-static _Noreturn void fail_here(const char *sentence)
+[[noreturn]] static void fail_here(const char *sentence)
 {
     (void)snprintf(shared->failure, sizeof shared->failure, "%s", sentence);
     _exit(1);
@@ -184,7 +184,7 @@ static void check_loaded(const struct log_loaded *loaded)
     atomic_store(&shared->confirmed, issued + 1);
 }
 
-static _Noreturn void live(uint64_t number)
+[[noreturn]] static void live(uint64_t number)
 {
     uv_loop_t loop;
     struct log_loaded loaded;

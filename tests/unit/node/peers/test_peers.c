@@ -167,7 +167,7 @@ static void the_wrong_node_causes_a_reconnect(void **state)
 
 static bool has_part;
 
-__typeof__(core_state_came) __wrap_core_state_came;
+typeof(core_state_came) __wrap_core_state_came;
 
 void __wrap_core_state_came(struct core *c, const struct core_state_part *part)
 {

@@ -32,7 +32,7 @@ static char look(MDB_txn *txn, MDB_dbi dbi)
 }
 
 /* In a process that has never had this database open. */
-static _Noreturn void read_until_killed(const char *path, int asks, int answers)
+[[noreturn]] static void read_until_killed(const char *path, int asks, int answers)
 {
     MDB_env *env;
     MDB_txn *txn;

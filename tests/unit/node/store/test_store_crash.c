@@ -67,7 +67,7 @@ static void note_durable(void *data)
 }
 
 /* Commits until it is killed, never far ahead of what is durable. */
-static _Noreturn void run_child(struct rig *r, volatile struct shared *shared, uint64_t index)
+[[noreturn]] static void run_child(struct rig *r, volatile struct shared *shared, uint64_t index)
 {
     struct child c = {.shared = shared};
     struct timespec nap = {.tv_nsec = 50000};

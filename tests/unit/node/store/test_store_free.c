@@ -370,7 +370,7 @@ static void test_each_used_bit_of_the_root_page_counts(void **state)
 
 /* ---- a commit ---- */
 
-static _Noreturn void commit_to_damaged(struct rig *r, int pipe_fd)
+[[noreturn]] static void commit_to_damaged(struct rig *r, int pipe_fd)
 {
     char path[RIG_PATH_MAX + 16];
     (void)dup2(pipe_fd, STDERR_FILENO);
