@@ -6,12 +6,18 @@ permissions:
 jobs:
   ci:
     runs-on: ubuntu-24.04
+    # Ubuntu 24.04 lacks Clang 22. The tests create network namespaces and mounts, so they need privileges.
+    container:
+      image: debian:12
+      options: --privileged --init
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # tests build earlier releases from the history
-      # Only these versions are enforced.
-      - run: sudo apt-get update && sudo apt-get install -y clang-tidy-14 clang-format-14
-      # The tests create network namespaces and mounts, so they need root.
-      - run: sudo git config --global --add safe.directory "$PWD" && sudo .ci/run
+      # With it, scripts/setup installs GCC, CMake and Node.js.
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: git config --global --add safe.directory "$PWD" && .ci/run

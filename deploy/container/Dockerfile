@@ -3,7 +3,7 @@
 #   docker build -f deploy/container/Dockerfile --build-arg CB_COMMIT=$(git rev-parse --short HEAD) -t coolbeans .
 FROM debian:13-slim AS build
 # With it, scripts/setup installs GCC and CMake, because Debian's are too old.
-COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/bin/
+COPY --from=docker.io/mambaorg/micromamba:2.10.0 /bin/micromamba /usr/bin/
 WORKDIR /coolbeans
 COPY . .
 ARG CB_COMMIT

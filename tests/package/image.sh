@@ -39,7 +39,7 @@ build()
     store commit --quiet --rm "$base" docker.io/library/debian:13-slim
     base=$(store from scratch)
     store copy --quiet "$base" "$(realpath "$(command -v micromamba)")" /bin/micromamba
-    store commit --quiet --rm "$base" docker.io/mambaorg/micromamba:2
+    store commit --quiet --rm "$base" "$(grep -o 'docker.io/mambaorg/micromamba:[^ ]*' "$ROOT/deploy/container/Dockerfile")"
     commit=$(git -C "$ROOT" rev-parse --short HEAD) || commit=
     # The downloads may need the host's own CAs.
     store bud --pull-never --isolation chroot --format docker --build-arg "CB_COMMIT=$commit" \
