@@ -23,9 +23,15 @@ RELEASE = releases.TABLE["0.2.0"].commit
 SKIPPED = 77
 CLANG_TIDY = shutil.which("clang-tidy-22")  # each version has other checks
 HAS_PHPCS = shutil.which("phpcs") is not None  # Debian 13 has no package of it
-# The first exception asks for C11 Annex K, which glibc does not have. The second is about speed only.
-ANALYZER = ("clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling,"
-            "-clang-analyzer-optin.performance.Padding")
+ANALYZER = "clang-analyzer-*" + "".join(f",-clang-analyzer-{name}" for name in (
+    "security.insecureAPI.DeprecatedOrUnsafeBufferHandling",  # asks for Annex K, which glibc does not have
+    "optin.performance.Padding",  # is about speed only
+    "optin.core.EnumCastOutOfRange",  # 0 means unset
+    "core.FixedAddressDereference",  # reports CB_CONTAINER
+    "core.NullPointerArithm", "security.ArrayBound",  # do not know that a count fits its array
+    "unix.StdCLibraryFunctions"))  # reports calls that may fail with EBADF
+# The analyzer does not know the builtin behind C23's va_start.
+VA_START = "--extra-arg=-D__builtin_c23_va_start=__builtin_va_start"
 # Older modules, and mkdocs, have no annotations.
 MYPY = ("/usr/bin/python3 -m mypy --disallow-untyped-defs --ignore-missing-imports --follow-imports=silent "
         "--cache-dir=/dev/null")
@@ -46,7 +52,7 @@ def new_files():
 def command_for(root, name, build, headers):
     """Returns the command that checks the file, or None. Headers are checked through the new files that use them."""
     if name.endswith(".c") and CLANG_TIDY:
-        analyzer = [f"--checks={ANALYZER}", *ANALYZER_LIMIT] if name.startswith("src/") else []
+        analyzer = [f"--checks={ANALYZER}", *ANALYZER_LIMIT, VA_START] if name.startswith("src/") else []
         return [CLANG_TIDY, "--quiet", f"--config-file={ROOT}/.clang-tidy", "-p", build, *analyzer,
                 "--header-filter=" + "|".join(headers), "--extra-arg=-w", f"--extra-arg=-I{root}/src",
                 f"--extra-arg=-I{root}/tests", "--extra-arg=-Wno-ignored-optimization-argument", name]

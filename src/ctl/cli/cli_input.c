@@ -17,7 +17,11 @@ bool cli_input_read(const char *path, size_t max, struct cb_buf *out, struct cb_
     int failure = file == NULL ? errno : 0;
     while (file != NULL && failure == 0 && !feof(file)) {
         cb_buf_commit(out, fread(cb_buf_reserve(out, BUFSIZ), 1, BUFSIZ, file));
-        failure = ferror(file) ? errno : cb_buf_len(out) > max ? EFBIG : 0;
+        if (ferror(file)) {
+            failure = errno;
+            break;
+        }
+        failure = cb_buf_len(out) > max ? EFBIG : 0;
     }
     if (file != NULL && !is_stdin) {
         (void)fclose(file);

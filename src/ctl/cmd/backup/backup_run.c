@@ -118,7 +118,7 @@ enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r))
 
 static bool read_file(struct backup_run *r, struct archive_sink *sink)
 {
-    rewind(r->file); /* a pipe can't, and is read only once */
+    (void)fseek(r->file, 0, SEEK_SET); /* a pipe can't, and is read only once */
     return archive_file_read(r->file, r->file_name, sink, r->error);
 }
 

@@ -131,7 +131,7 @@ static void signal_descendants(pid_t group, int number)
  * to the guard's life. vfork is safe here: there is one thread, and all signals are blocked. */
 static bool start_command(const struct work_guard *g, struct attempt *a)
 {
-    /* NOLINTBEGIN(*vfork,*Vfork) */
+    /* NOLINTBEGIN(*vfork,*Vfork,bugprone-unsafe-functions) */
     pid_t leader = vfork(); /* as its group's leader, `setsid PROGRAM` would exit at once */
     if (leader == 0) {
         _exit(setpgid(0, 0));
@@ -144,7 +144,7 @@ static bool start_command(const struct work_guard *g, struct attempt *a)
     if (pid == 0) {
         run_command(g, a->report.group);
     }
-    /* NOLINTEND(*vfork,*Vfork) */
+    /* NOLINTEND(*vfork,*Vfork,bugprone-unsafe-functions) */
     a->pid = pid;
     if (pid < 0) { /* as an orphan, the leader would count against the limit at the next start */
         int error = errno;
