@@ -4,7 +4,8 @@ set(oldest ${oldest_${CMAKE_C_COMPILER_ID}})
 if(NOT oldest OR CMAKE_C_COMPILER_VERSION VERSION_LESS oldest)
   message(FATAL_ERROR
     "coolbeans needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, or a later one, but ${CMAKE_C_COMPILER} is "
-    "${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION}. Set CC to another compiler, and delete ${CMAKE_BINARY_DIR}.")
+    "${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION}. "
+    "Delete ${CMAKE_BINARY_DIR}, run scripts/setup, and put build/toolchain/bin first on the PATH.")
 endif()
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
@@ -44,6 +45,8 @@ add_compile_definitions(_GNU_SOURCE)
 add_compile_options(-fno-strict-aliasing)
 # Without this, GCC's `= {0}` clears only the first member of a union. Clang clears all of it.
 add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
+# Debian's GCC does both by default, but others do not. Debuggers find the symbol packages by the id.
+add_link_options(LINKER:--as-needed,--build-id)
 if(CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(${CB_DEBUG_OPTIMIZATION} ${CB_DEBUG_INFO})
 else()

@@ -38,6 +38,7 @@ def settings_of(root: pathlib.Path) -> list[str]:
     cache = root / "build/release/CMakeCache.txt"
     options = CMAKE_OPTION.findall(cache.read_text()) if cache.exists() else []
     options = [re.sub(r":\w+=", "=", option, count=1) for option in options]  # cmake can change an option's type
+    options = [option.replace(str(root), "") for option in options]  # the compiler is a link in the clone
     return [*sorted(options), *(f"{name}={os.environ[name]}" for name in VARIABLES if name in os.environ)]
 
 

@@ -4,7 +4,7 @@ set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 LOGS=$ROOT/build/logs
 TOOLCHAIN=$ROOT/build/toolchain # see toolchain.sh
-[[ $ROOT != *:* ]] || TOOLCHAIN=$HOME/.cache/coolbeans/toolchain # a folder on the PATH cannot have a colon
+[[ $ROOT != *:* ]] || TOOLCHAIN=~/.cache/coolbeans/toolchain # a folder on the PATH cannot have a colon
 # Then Debian's own tools: a python3 or ruby from elsewhere does not see Debian's client libraries.
 export PATH=$TOOLCHAIN/bin:/usr/sbin:/usr/bin:/sbin:/bin:$PATH
 export PYTHONPATH=$ROOT/tests/support${PYTHONPATH:+:$PYTHONPATH}
@@ -27,6 +27,12 @@ die()
 {
     printf '%s: %s\n' "$(basename "$0")" "$*" >&2
     exit 1
+}
+
+# For a script that builds without running scripts/setup. Otherwise it would use Debian's older CMake.
+require_setup()
+{
+    [ -x "$TOOLCHAIN/bin/cc" ] && [ -x "$TOOLCHAIN/bin/cmake" ] || die 'the build tools are not set up; run scripts/setup'
 }
 
 # signs_of_life NAME LOG: every 15 seconds the last line of the log, for as long as this script lives.

@@ -214,7 +214,9 @@ class Release(Scripted):
         cache.parent.mkdir(parents=True)
         for text, ran in (("CB_LTO:BOOL=OFF\n", ["a/a"]), ("CB_LTO:BOOL=ON\n", ["a/a"]),
                           ("CB_LTO:BOOL=ON\nCMAKE_C_FLAGS:STRING=-w\n", ["a/a"]),
-                          ("CB_DEPS_PREFIX:PATH=/another/clone\nCB_LTO:BOOL=ON\n", [])):
+                          ("CB_DEPS_PREFIX:PATH=/another/clone\nCB_LTO:BOOL=ON\n", []),
+                          ("CMAKE_C_COMPILER:FILEPATH=/build/cc\n", ["a/a"]),
+                          (f"CMAKE_C_COMPILER:FILEPATH={self.clone}/build/cc\n", [])):
             cache.write_text(text)
             self.assertEqual(self.release(), (0, ran))
         with unittest.mock.patch.dict(os.environ, CBTEST_AIMS="only this one"):

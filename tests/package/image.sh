@@ -73,5 +73,8 @@ done
 
 # The chroot isolation of 'buildah run' has no process 1, so image.py starts the containers from the mounted root.
 root=$(store mount "$container")
+if readelf --dynamic "$root"/usr/bin/coolbeans{,-node,-proxy} | grep -E 'R(UN)?PATH'; then
+    echo "the programs search the builder's folders for libraries" && exit 1
+fi
 touch "$root/etc/hosts"
 "$ROOT/tests/run" "$ROOT/tests/package/image.py" --root "$root" --config "$WORK/image.json" --work "$WORK" --jobs 20000

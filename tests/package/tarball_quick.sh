@@ -42,7 +42,9 @@ holds_the_floor()
 unpack "$(tarball_in "$2/packages" "$(dpkg --print-architecture)")" "$WORK/root"
 is_complete
 holds_the_floor
-ldd "$TREE"/bin/* | grep -oE '/[^ ]*/(ld-linux[^ ]*|lib(c|m|pthread|gcc_s|stdc\+\+)\.so[^ ]*)' | sort -u |
-    xargs cp --parents -t "$WORK/root"
+ldd "$TREE"/bin/* | grep -oE '/[^ ]*/ld-linux[^ ]*' | sort -u | xargs cp --parents -t "$WORK/root"
+# The host may have them in a folder that only its ld.so.conf names.
+mkdir -p "$WORK/root/usr/lib"
+ldd "$TREE"/bin/* | grep -oE '/[^ ]*/lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+)\.so[^ ]*' | sort -u | xargs cp -t "$WORK/root/usr/lib"
 ms=$(serves_in "$WORK/root")
 say "passed; the first job took $ms ms"

@@ -48,6 +48,12 @@ def needs(*versions):
     return mark
 
 
+def compiler_options(source):
+    """Returns options of CMake. C17 commits were written for Debian's GCC, whose `= {0}` clears a whole union."""
+    is_c17 = "CMAKE_C_STANDARD 17" in (source / "cmake/options.cmake").read_text()
+    return ["-DCMAKE_C_COMPILER=/usr/bin/gcc"] if is_c17 else []
+
+
 def _build(into, commit):
     shutil.rmtree(into, ignore_errors=True)
     source, build, launcher = into / "source", into / "build", into / "unoptimised"
@@ -56,11 +62,8 @@ def _build(into, commit):
     subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
     launcher.write_text(UNOPTIMISED)
     launcher.chmod(0o755)
-    # The releases in C17 were written for Debian's GCC, whose `= {0}` clears a whole union. GCC 16's does not.
-    is_c17 = "CMAKE_C_STANDARD 17" in (source / "cmake/options.cmake").read_text()
-    compiler = ["-DCMAKE_C_COMPILER=/usr/bin/gcc"] if is_c17 else []
     for words in (["-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCB_TESTS=OFF",
-                   "-DCB_WERROR=OFF", f"-DCMAKE_C_COMPILER_LAUNCHER={launcher}", *compiler],
+                   "-DCB_WERROR=OFF", f"-DCMAKE_C_COMPILER_LAUNCHER={launcher}", *compiler_options(source)],
                   ["--build", build, "-j", "2", "--target", *PROGRAMS]):
         done = subprocess.run(["cmake", *words], env=ENVIRONMENT, capture_output=True, text=True, check=False)
         testing.check(done.returncode == 0, f"cannot build {commit}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")

@@ -3,3 +3,4 @@ foreach(module buf bytes duration extras group heap json_path list map policy po
 endforeach()
 cb_test(test_cb_hash SOURCES test_cb_hash.c LINK cb_base)
 target_include_directories(test_cb_hash SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})
+cb_test(test_initializers SOURCES test_initializers.c)
