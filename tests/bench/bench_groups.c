@@ -98,13 +98,13 @@ static void measure(const struct shape *s, double figures[FIGURES][ROUNDS], unsi
         for (unsigned i = 0; i < BATCH; i++) {
             send_op(CB_OP_RESERVE, 0);
         }
-        figures[RESERVE][round] += (double)lap_ns() / MEASURED;
+        figures[RESERVE][round] += (double)lap_ns() / (double)MEASURED;
         jsm_read_stats(driver.machine, &stats);
         CB_ASSERT(stats.reserved == BATCH);
         for (unsigned i = 1; i <= BATCH; i++) {
             send_op(CB_OP_DELETE, s->blocked_jobs + done + i);
         }
-        figures[DELETE][round] += (double)lap_ns() / MEASURED;
+        figures[DELETE][round] += (double)lap_ns() / (double)MEASURED;
     }
     jsm_driver_fini(&driver);
 }

@@ -21,7 +21,8 @@ static int by_name(const void *a, const void *b)
 /* Of the troubles, the most serious symptom has the highest rank. */
 static uint64_t rank_of(struct diagnosis d)
 {
-    return d.concern == CONCERN_TROUBLE ? CONCERN_TROUBLE + SYMPTOM_END - d.symptom : d.concern;
+    uint64_t seriousness = d.concern == CONCERN_TROUBLE ? SYMPTOM_END - d.symptom : 0;
+    return d.concern + seriousness;
 }
 
 static uint64_t key_of(const struct wire_tube_row *t, enum ctl_tube_order order)
