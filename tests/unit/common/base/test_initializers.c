@@ -1,4 +1,4 @@
-/* The source relies on `= {0}` to clear all of a union. C does not promise that, and GCC needs a flag. */
+/* The source relies on `= {0}` to clear all of a union. GCC does that only with a flag. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
