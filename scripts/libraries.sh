@@ -91,7 +91,8 @@ Libs: -L\${libdir} -lraft
 Cflags: -I\${includedir}
 END
     # Debian's build has no assertions either. One rejects entries without a batch, which guard g12 needs.
-    logged raft "${@:2}" -DNDEBUG -std=c11 -fvisibility=hidden -D_GNU_SOURCE -DHAVE_LINUX_AIO_ABI_H -c src/*.c
+    printf '%s\n' src/*.c | logged raft xargs -n 1 -P "$(nproc)" \
+        "${@:2}" -DNDEBUG -std=c11 -fvisibility=hidden -D_GNU_SOURCE -DHAVE_LINUX_AIO_ABI_H -c
 }
 
 # library_build NAME PREFIX COMPILER [FLAG...]
