@@ -36,6 +36,7 @@ cb_lint(mutant_patches_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/mutants.py 
 cb_lint(release_table ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/release_table.py)
 cb_lint(release_table_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/release_table.py --self-test)
 cb_lint(format ${CMAKE_CURRENT_SOURCE_DIR}/format.sh)
+set_tests_properties(lint_format PROPERTIES COST 10) # a slow test must not start last
 cb_lint(format_self ${CMAKE_CURRENT_SOURCE_DIR}/format.sh --self-test)
 cb_lint(toolchain ${CMAKE_CURRENT_SOURCE_DIR}/toolchain.sh)
 cb_lint(static ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/static.py ${CMAKE_BINARY_DIR})

@@ -20,3 +20,4 @@ cb_test(test_lockstep
   LABELS model
   ARGS ${lockstep_args}
   TIMEOUT 300)
+set_tests_properties(test_lockstep PROPERTIES COST 20) # the slowest quick test must not start last

@@ -5,6 +5,7 @@ target_link_libraries(fast_clock PRIVATE cb_warnings)
 cb_system_test(races e2e)
 cb_system_test(routes e2e)
 cb_system_test(commands short)
+set_tests_properties(jobs_commands PROPERTIES COST 10) # a slow quick test must not start last
 cb_system_test(everyday e2e)
 cb_system_test(failures e2e)
 cb_system_test(groups e2e)
