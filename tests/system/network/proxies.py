@@ -69,7 +69,8 @@ def names_of_proxies(net):
     worker.client.close()
 
     say("a copy of the state")
-    shutil.copytree(one.dir / "state", two.dir / "state")
+    (two.dir / "state").mkdir()
+    shutil.copy(one.dir / "state/proxy.state", two.dir / "state")  # the running proxy may rename its temporary file
     second = proxy(c, two, nodes, "state")
     check(first.wait(SOON) != 0, "two proxies have one name")
     first = proxy(c, one, nodes, "state")
