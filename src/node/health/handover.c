@@ -68,11 +68,14 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
     CB_UNREACHABLE("reason for a handover");
 }
 
-/* Compares the member's report with the leader's delay at the time of that report. */
-static bool is_faster(const struct health_table *t, const struct health_row *row, uint64_t delay_ms)
+/* Compares the member's report with the leader's delay at the time of that report. A full disk may
+ * never finish its write, so even a slow one is faster, unless that is waiting too. */
+static bool
+is_faster(const struct health_table *t, const struct health_row *row, struct handover_disk own)
 {
-    uint64_t then_ms = cb_excess(delay_ms, (t->now_ns - row->contact.asked_ns) / CB_NS_PER_MS);
-    return then_ms >= HANDOVER_SLOW_MS && write_ms(row) < then_ms / FASTER_BY;
+    uint64_t then_ms = cb_excess(own.delay_ms, (t->now_ns - row->contact.asked_ns) / CB_NS_PER_MS);
+    uint64_t other_ms = own.is_full ? row->report.disk_delay_ms : write_ms(row);
+    return then_ms >= HANDOVER_SLOW_MS && other_ms < then_ms / FASTER_BY;
 }
 
 /* A verdict changes only after seconds, so a member that has just failed is still healthy. */
@@ -82,7 +85,7 @@ is_prompt(const struct handover *h, const struct health_table *t, const struct h
     return row->progress.silent_ms < HANDOVER_SLOW_MS && row->progress.backlog_ms == 0 &&
            row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index &&
            row->contact.reply == HEALTH_REPLY_MEMBER &&
-           (h->reason == HANDOVER_DISK ? is_faster(t, row, h->disk.delay_ms)
+           (h->reason == HANDOVER_DISK ? is_faster(t, row, h->disk)
                                        : write_ms(row) < HANDOVER_SLOW_MS);
 }
 

@@ -162,6 +162,24 @@ static void a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was(v
     assert_true(slow_leader_hands_over(13000, 60000));
 }
 
+static void a_full_leader_leaves_as_soon_as_another_disk_is_idle(void **state)
+{
+    (void)state;
+    const struct handover_disk disk = {.delay_ms = 1000, .is_full = true};
+    struct handover h = {0};
+    lead(3);
+    b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
+    b->progress.write_ms = c->progress.write_ms = 6000;
+    b->report.disk_delay_ms = c->report.disk_delay_ms = 1000; /* they may be full too */
+    handover_check(&h, &t, disk);
+    assert_int_equal(h.reason, HANDOVER_NONE);
+    c->report.disk_delay_ms = 0;
+    handover_check(&h, &t, disk);
+    assert_int_equal(h.reason, HANDOVER_DISK);
+    handover_continue(&h, &t, nullptr);
+    assert_int_equal(successor, 3);
+}
+
 static void a_leader_with_a_backlog_hands_over_only_to_a_member_without_one(void **state)
 {
     (void)state;
@@ -213,6 +231,7 @@ int main(void)
         cmocka_unit_test(the_healthiest_member_succeeds),
         cmocka_unit_test(an_idle_disk_is_not_taken_for_a_fast_one),
         cmocka_unit_test(a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was),
+        cmocka_unit_test(a_full_leader_leaves_as_soon_as_another_disk_is_idle),
         cmocka_unit_test(a_leader_with_a_backlog_hands_over_only_to_a_member_without_one),
         cmocka_unit_test(the_leader_waits_for_a_slow_successors_log_and_vote),
     };
