@@ -48,7 +48,9 @@ struct replica_peer {
     bool is_busy;     /* as in replica_set_busy */
     bool has_backlog; /* as replica_has_deferred */
     unsigned signals; /* as in replica_set_signals */
-    bool owes_vote;   /* replica_vote.c: this candidate waits for its reply */
+    /* replica_vote.c */
+    bool owes_vote;      /* this candidate waits for its reply */
+    uint64_t voted_term; /* the last one in which it voted for this member */
     /* replica_confirm.c */
     bool confirms;           /* it can be asked */
     uint64_t confirmed_term; /* what it answered last, in that term */

@@ -172,6 +172,16 @@ bool replica_vote_may_send(struct replica *r, const struct raft_message *m)
     return !v->is_writing;
 }
 
+/* A voter's timer expires while its candidate still waits for a slower voter. With that candidate's
+ * pre-vote, it could start the next term just before the election is won. */
+static bool is_impatient_voter(struct replica *r, const struct raft_message *m)
+{
+    return m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote &&
+           raft_state(&r->raft) == RAFT_CANDIDATE && !r->voting.request.pre_vote &&
+           replica_is_member(r, m->server_id) &&
+           replica_peer_of(r, m->server_id)->voted_term == raft_current_term(&r->raft);
+}
+
 bool replica_vote_may_recv(struct replica *r, const struct raft_message *m)
 {
     const struct replica_vote *v = &r->voting;
@@ -183,7 +193,10 @@ bool replica_vote_may_recv(struct replica *r, const struct raft_message *m)
     /* A pre-vote would start another election, and the others could make this member the leader. */
     bool starts_term = m->type == RAFT_REQUEST_VOTE_RESULT || m->type == RAFT_TIMEOUT_NOW ||
                        (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote);
-    return !(starts_term && v->is_writing) &&
+    if (m->type == RAFT_REQUEST_VOTE_RESULT && !result->pre_vote && result->vote_granted) {
+        replica_peer_of(r, m->server_id)->voted_term = result->term;
+    }
+    return !(starts_term && v->is_writing) && !is_impatient_voter(r, m) &&
            !(m->type == RAFT_TIMEOUT_NOW && m->timeout_now.term > r->vote.term) &&
            !(m->type == RAFT_INSTALL_SNAPSHOT && m->install_snapshot.term > r->vote.term);
 }

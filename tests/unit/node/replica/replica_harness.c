@@ -164,7 +164,7 @@ static struct replica_config config_of(const struct member *m)
 {
     struct replica_config config = m->cluster->config;
     config.self = m->at;
-    config.member_count = m->at < HARNESS_MEMBERS ? HARNESS_MEMBERS : m->at + 1;
+    config.member_count = m->at < m->cluster->founders ? m->cluster->founders : m->at + 1;
     config.seed = (uint32_t)(1000 + m->at);
     return config;
 }
@@ -272,6 +272,7 @@ void cluster_init_empty(struct cluster *c, uint64_t seed)
     c->world = fake_world_create(seed);
     replica_config_default(&c->config);
     c->config.members = c->members;
+    c->founders = HARNESS_MEMBERS;
     while (c->count < HARNESS_MEMBERS) {
         (void)cluster_add_machine(c);
     }

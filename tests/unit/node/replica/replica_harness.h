@@ -6,7 +6,7 @@
 #include "node/replica/replica.h"
 #include "support/fake_raft_io.h"
 
-#define HARNESS_MEMBERS 3 /* of the first configuration */
+#define HARNESS_MEMBERS 3 /* of the first configuration, unless a test sets `founders` */
 #define HARNESS_SLOTS 5   /* with those that a test adds */
 
 struct toy_state {
@@ -50,7 +50,8 @@ struct member {
 
 struct cluster {
     struct fake_world *world;
-    size_t count; /* of the slots in use */
+    size_t count;    /* of the slots in use */
+    size_t founders; /* the members of the first configuration */
     struct member m[HARNESS_SLOTS];
     struct replica_member members[HARNESS_SLOTS];
     struct replica_config config; /* a test may change it before a boot */

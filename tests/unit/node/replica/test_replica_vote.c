@@ -98,6 +98,52 @@ static void three_slow_members_elect_a_leader(void **state)
     }
 }
 
+static const struct member *any_leader(const struct cluster *cluster)
+{
+    for (const struct member *m = cluster->m; m < cluster->m + cluster->count; m++) {
+        if (m->r != nullptr && m->view.role == REPLICA_LEADER) {
+            return m;
+        }
+    }
+    return nullptr;
+}
+
+static bool has_leader_among_five(struct cluster *cluster)
+{
+    return any_leader(cluster) != nullptr;
+}
+
+/* A candidate needs two voters here. The first must not depose it while the second still writes. */
+static void five_slow_members_keep_their_first_leader(void **state)
+{
+    (void)state;
+    unsigned lost = 0;
+    for (uint64_t seed = 1; seed <= 10 * (uint64_t)SEEDS; seed++) {
+        cluster_init_empty(&c, seed);
+        c.founders = 5;
+        while (c.count < c.founders) {
+            (void)cluster_add_machine(&c);
+        }
+        for (struct member *m = c.m; m < c.m + c.count; m++) {
+            member_bootstrap(m);
+            assert_int_equal(member_boot(m), REPLICA_STARTED);
+        }
+        leader = cluster_elect(&c);
+        cluster_run_until(&c, 20000, cluster_converged);
+        for (struct member *m = c.m; m < c.m + c.count; m++) {
+            m->node->disk_ms = 1000 + (unsigned)((seed * (m->at + 1) * 379) % 1500);
+        }
+        member_crash(leader);
+        cluster_run_until(&c, 60000, has_leader_among_five);
+        const struct member *next = any_leader(&c);
+        uint64_t term = next->view.term;
+        fake_world_run(c.world, 10000);
+        lost += next->view.role != REPLICA_LEADER || next->view.term != term;
+        cluster_fini(&c);
+    }
+    assert_int_equal(lost, 0);
+}
+
 static void disks_that_count_as_stalled_elect_a_leader_in_the_end(void **state)
 {
     (void)state;
@@ -142,6 +188,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slow_disks_elect_a_leader_and_keep_it),
         cmocka_unit_test(three_slow_members_elect_a_leader),
+        cmocka_unit_test(five_slow_members_keep_their_first_leader),
         cmocka_unit_test(disks_that_count_as_stalled_elect_a_leader_in_the_end),
         cmocka_unit_test(a_voter_whose_disk_hangs_does_not_delay_the_others),
         cmocka_unit_test(a_vote_waits_for_free_disk_space),
