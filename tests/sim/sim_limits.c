@@ -43,14 +43,21 @@ static void count_hits(struct sim_node *n, const struct jsm *machine)
 
 /* Returns the changes of jobs that an item may cause without steps. The leader limits the items
  * that can cause many, so those are excused. */
-static uint64_t job_allowance(const struct jsm_item *item)
+static uint64_t job_allowance(const struct sim_options *o, const struct jsm_item *item)
 {
-    enum { CHANGES_OF_A_COMMAND = 8, EXCUSED = 1000000 };
+    enum { CHANGES_OF_A_COMMAND = 8, CHANGES_OF_A_REQUEUE = 3, EXCUSED = 1000000 };
     enum cb_op op = item->command.op;
-    bool closes = op == CB_OP_CONN_CLOSE || op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP;
-    return op == CB_OP_KICK || op == CB_OP_KICK_IF ? EXCUSED
-           : closes                                ? SC_HELD_MAX * 3
-                                                   : CHANGES_OF_A_COMMAND;
+    if (op == CB_OP_KICK || op == CB_OP_KICK_IF) {
+        return EXCUSED;
+    }
+    if (op == CB_OP_CONN_CLOSE || op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP) {
+        return (uint64_t)SC_HELD_MAX * CHANGES_OF_A_REQUEUE;
+    }
+    /* Policies apply to an ending session's jobs one by one, up to this limit. An OPEN can end the
+     * session of an earlier process. */
+    bool may_end_session = item->kind == JSM_ITEM_END_SESSION || item->kind == JSM_ITEM_OPEN;
+    uint64_t n_held = may_end_session ? o->bounds.max[JSM_LIMIT_BLAMED_JOBS] : 0;
+    return CHANGES_OF_A_COMMAND + n_held * CHANGES_OF_A_REQUEUE;
 }
 
 /* The state machine counts its work apart from its steps, so this finds work that it does not
@@ -66,7 +73,7 @@ static void check_work(struct sim_node *n, const struct jsm_entry *e, const stru
     uint64_t widest = cb_min(o->bounds.max[JSM_LIMIT_WATCHES], SC_TUBES_MAX);
     uint64_t watches = 2 * (steps * o->bounds.watches_per_step + 2 * widest);
     for (uint32_t i = 0; i < e->n_items; i++) {
-        jobs += job_allowance(&e->items[i]);
+        jobs += job_allowance(o, &e->items[i]);
         watches += 2 * widest;
     }
     if (work.jobs > jobs || work.watches > watches) {
