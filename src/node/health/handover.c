@@ -95,7 +95,10 @@ rank_of(const struct handover *h, const struct health_table *t, const struct hea
 {
     const struct health_verdict v = health_verdict(t, row);
     bool serves_all = row->proxies_lost == 0 && row->report.shunned_ms == 0;
-    return 8U * v.is_healthy + 4U * v.can_lead + 2U * is_prompt(h, t, row) + serves_all;
+    /* Beside a full disk, slow and fast ones are both prompt. */
+    bool is_fast = h->disk.is_full && write_ms(row) < HANDOVER_SLOW_MS;
+    return 16U * v.is_healthy + 8U * v.can_lead + 4U * is_prompt(h, t, row) + 2U * is_fast +
+           serves_all;
 }
 
 /* Within a rank, the longest log catches up first, and the latest reply proves the most. */

@@ -180,6 +180,19 @@ static void a_full_leader_leaves_as_soon_as_another_disk_is_idle(void **state)
     assert_int_equal(successor, 3);
 }
 
+static void a_full_leader_prefers_a_fast_disk(void **state)
+{
+    (void)state;
+    struct handover h = {0};
+    lead(3);
+    b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
+    b->progress.write_ms = 2500;
+    c->progress.silent_ms = 10;
+    handover_check(&h, &t, (struct handover_disk){.delay_ms = 1000, .is_full = true});
+    handover_continue(&h, &t, nullptr);
+    assert_int_equal(successor, 3);
+}
+
 static void a_leader_with_a_backlog_hands_over_only_to_a_member_without_one(void **state)
 {
     (void)state;
@@ -232,6 +245,7 @@ int main(void)
         cmocka_unit_test(an_idle_disk_is_not_taken_for_a_fast_one),
         cmocka_unit_test(a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was),
         cmocka_unit_test(a_full_leader_leaves_as_soon_as_another_disk_is_idle),
+        cmocka_unit_test(a_full_leader_prefers_a_fast_disk),
         cmocka_unit_test(a_leader_with_a_backlog_hands_over_only_to_a_member_without_one),
         cmocka_unit_test(the_leader_waits_for_a_slow_successors_log_and_vote),
     };
