@@ -50,7 +50,7 @@ struct replica_peer {
     unsigned signals; /* as in replica_set_signals */
     /* replica_vote.c */
     bool owes_vote;      /* this candidate waits for its reply */
-    uint64_t voted_term; /* the last one in which it voted for this member */
+    uint64_t voted_term; /* of its last reply, if that was a vote for this member */
     /* replica_confirm.c */
     bool confirms;           /* it can be asked */
     uint64_t confirmed_term; /* what it answered last, in that term */

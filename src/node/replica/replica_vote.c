@@ -182,20 +182,32 @@ static bool is_impatient_voter(struct replica *r, const struct raft_message *m)
            replica_peer_of(r, m->server_id)->voted_term == raft_current_term(&r->raft);
 }
 
+static void
+note_reply(struct replica *r, struct replica_peer *p, const struct raft_request_vote_result *result)
+{
+    const struct replica_vote *v = &r->voting;
+    if (result->pre_vote) {
+        /* The first one starts this member's write, and the later ones arrive during it. */
+        p->owes_vote = result->vote_granted;
+    } else if (v->request.pre_vote || result->term < raft_current_term(&r->raft)) {
+        /* This voter was too slow for the last election, and its write made it miss the pre-vote.
+         * Unless the next election waits for it, that repeats in every term. */
+        p->owes_vote = true;
+    } else if (!v->is_writing) {
+        p->owes_vote = false;
+        p->voted_term = result->vote_granted ? result->term : 0;
+    }
+}
+
 bool replica_vote_may_recv(struct replica *r, const struct raft_message *m)
 {
     const struct replica_vote *v = &r->voting;
-    const struct raft_request_vote_result *result = &m->request_vote_result;
-    /* The first pre-vote starts this member's write, and the later ones arrive during it. */
-    if (m->type == RAFT_REQUEST_VOTE_RESULT && (result->pre_vote || !v->is_writing)) {
-        replica_peer_of(r, m->server_id)->owes_vote = result->pre_vote && result->vote_granted;
+    if (m->type == RAFT_REQUEST_VOTE_RESULT) {
+        note_reply(r, replica_peer_of(r, m->server_id), &m->request_vote_result);
     }
     /* A pre-vote would start another election, and the others could make this member the leader. */
     bool starts_term = m->type == RAFT_REQUEST_VOTE_RESULT || m->type == RAFT_TIMEOUT_NOW ||
                        (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote);
-    if (m->type == RAFT_REQUEST_VOTE_RESULT && !result->pre_vote && result->vote_granted) {
-        replica_peer_of(r, m->server_id)->voted_term = result->term;
-    }
     return !(starts_term && v->is_writing) && !is_impatient_voter(r, m) &&
            !(m->type == RAFT_TIMEOUT_NOW && m->timeout_now.term > r->vote.term) &&
            !(m->type == RAFT_INSTALL_SNAPSHOT && m->install_snapshot.term > r->vote.term);

@@ -11,6 +11,7 @@
 #define SEEDS 20
 
 static struct cluster c;
+static struct cb_rng rng;
 static struct member *leader, *one, *other;
 
 static void check_is_stored(void *ctx, raft_id from, const struct raft_message *m)
@@ -113,35 +114,67 @@ static bool has_leader_among_five(struct cluster *cluster)
     return any_leader(cluster) != nullptr;
 }
 
+/* Each disk syncs in `min_ms` to 2.5 s. */
+static void start_five(uint64_t seed, unsigned min_ms)
+{
+    cb_rng_init(&rng, seed);
+    cluster_init_empty(&c, seed);
+    c.founders = 5;
+    while (c.count < c.founders) {
+        (void)cluster_add_machine(&c);
+    }
+    for (struct member *m = c.m; m < c.m + c.count; m++) {
+        member_bootstrap(m);
+        assert_int_equal(member_boot(m), REPLICA_STARTED);
+    }
+    leader = cluster_elect(&c);
+    cluster_run_until(&c, 20000, cluster_converged);
+    for (struct member *m = c.m; m < c.m + c.count; m++) {
+        m->node->disk_ms = min_ms + (unsigned)cb_rng_below(&rng, 2500 - min_ms);
+    }
+}
+
 /* A candidate needs two voters here. The first must not depose it while the second still writes. */
 static void five_slow_members_keep_their_first_leader(void **state)
 {
     (void)state;
-    unsigned lost = 0;
     for (uint64_t seed = 1; seed <= 10 * (uint64_t)SEEDS; seed++) {
-        cluster_init_empty(&c, seed);
-        c.founders = 5;
-        while (c.count < c.founders) {
-            (void)cluster_add_machine(&c);
-        }
-        for (struct member *m = c.m; m < c.m + c.count; m++) {
-            member_bootstrap(m);
-            assert_int_equal(member_boot(m), REPLICA_STARTED);
-        }
-        leader = cluster_elect(&c);
-        cluster_run_until(&c, 20000, cluster_converged);
-        for (struct member *m = c.m; m < c.m + c.count; m++) {
-            m->node->disk_ms = 1000 + (unsigned)((seed * (m->at + 1) * 379) % 1500);
-        }
+        start_five(seed, 1000);
         member_crash(leader);
         cluster_run_until(&c, 60000, has_leader_among_five);
         const struct member *next = any_leader(&c);
         uint64_t term = next->view.term;
         fake_world_run(c.world, 10000);
-        lost += next->view.role != REPLICA_LEADER || next->view.term != term;
+        assert_int_equal(next->view.role, REPLICA_LEADER);
+        assert_int_equal(next->view.term, term);
         cluster_fini(&c);
     }
-    assert_int_equal(lost, 0);
+}
+
+static bool keeps_a_leader_for(uint64_t ms)
+{
+    const struct member *before = any_leader(&c);
+    uint64_t term = before != nullptr ? before->view.term : 0;
+    fake_world_run(c.world, ms);
+    return before != nullptr && any_leader(&c) == before && before->view.term == term;
+}
+
+/* The slowest voter can be writing during each pre-vote, and so never show that it is there. */
+static void five_slow_members_settle_after_a_crash_during_the_election(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 25 * (uint64_t)SEEDS; seed++) {
+        start_five(seed, 1);
+        member_crash(leader);
+        assert_int_equal(member_boot(leader), REPLICA_STARTED);
+        fake_world_run(c.world, 1000 + cb_rng_below(&rng, 5000));
+        member_crash(cluster_other(&c, leader));
+        uint64_t until_ms = fake_now_ms(c.world) + 30000;
+        while (!keeps_a_leader_for(5000)) {
+            assert_true(fake_now_ms(c.world) < until_ms);
+        }
+        cluster_fini(&c);
+    }
 }
 
 static void disks_that_count_as_stalled_elect_a_leader_in_the_end(void **state)
@@ -189,6 +222,7 @@ int main(void)
         cmocka_unit_test(slow_disks_elect_a_leader_and_keep_it),
         cmocka_unit_test(three_slow_members_elect_a_leader),
         cmocka_unit_test(five_slow_members_keep_their_first_leader),
+        cmocka_unit_test(five_slow_members_settle_after_a_crash_during_the_election),
         cmocka_unit_test(disks_that_count_as_stalled_elect_a_leader_in_the_end),
         cmocka_unit_test(a_voter_whose_disk_hangs_does_not_delay_the_others),
         cmocka_unit_test(a_vote_waits_for_free_disk_space),
