@@ -121,6 +121,9 @@ struct replica_vote {
     struct raft_request_vote request; /* the last one of this member as a candidate */
     uint64_t wait_until_ms;           /* for the replies to it */
     unsigned doublings;               /* of that wait, since a leader was last known */
+    uint64_t led_term;                /* the last term with a known leader, or that at the start */
+    uint64_t began_ms;                /* of the last write */
+    uint64_t retry_ms;                /* 0 until this member's election has failed */
 };
 
 /* A snapshot that is being taken or installed; libraft has at most one at a time. */

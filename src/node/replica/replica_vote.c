@@ -8,6 +8,7 @@
  * it does not run while this member stores a vote, or while a voter probably does (ADR 38). */
 #include <errno.h>
 
+#include "common/base/cb_math.h"
 #include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
 #include "node/replica/replica_internal.h"
@@ -15,6 +16,8 @@
 #define FULL_RETRY_MS 500
 /* Limits the doublings of the wait for a vote, which serve disks that count as stalled. */
 #define DOUBLINGS_MAX 3
+/* Rivals have usually separated by then, and a pause would only cost time. */
+#define TERMS_WITHOUT_PAUSE 2
 
 /* ---- storing ---- */
 
@@ -110,6 +113,8 @@ static void store(struct replica *r)
     if (!v->is_writing && !is_stored(r)) {
         v->is_writing = true;
         v->written = r->vote;
+        v->began_ms = replica_now_ms(r);
+        v->retry_ms = 0;
         replica_disk_begin(r, &v->write);
         begin_write(r);
     }
@@ -172,13 +177,20 @@ bool replica_vote_may_send(struct replica *r, const struct raft_message *m)
     return !v->is_writing;
 }
 
+/* Counts the current one too. */
+static uint64_t leaderless_terms(struct replica *r)
+{
+    return raft_current_term(&r->raft) - r->voting.led_term;
+}
+
 /* A voter's timer expires while its candidate still waits for a slower voter. With that candidate's
- * pre-vote, it could start the next term just before the election is won. */
+ * pre-vote, it could start the next term just before the election is won. In the first term it may,
+ * because the slower voter's disk may hang. A hung member grants no further pre-vote. */
 static bool is_impatient_voter(struct replica *r, const struct raft_message *m)
 {
     return m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote &&
            raft_state(&r->raft) == RAFT_CANDIDATE && !r->voting.request.pre_vote &&
-           replica_is_member(r, m->server_id) &&
+           leaderless_terms(r) > 1 && replica_is_member(r, m->server_id) &&
            replica_peer_of(r, m->server_id)->voted_term == raft_current_term(&r->raft);
 }
 
@@ -231,11 +243,25 @@ static bool ask_again(struct replica *r)
     return has_asked;
 }
 
+/* Rivals fail when the same voter replies, and would then split the votes again. libraft's random
+ * timeout is too short to separate elections that take several syncs. */
+static uint64_t random_pause_ms(struct replica *r)
+{
+    if (leaderless_terms(r) <= TERMS_WITHOUT_PAUSE) {
+        return 0;
+    }
+    uint64_t took_ms = cb_min(replica_now_ms(r) - r->voting.began_ms, CB_DISK_STALLED_MS);
+    return (uint64_t)r->io.random(r->raft_io, 0, (int)took_ms + 1);
+}
+
 bool replica_vote_may_tick(struct replica *r)
 {
     struct replica_vote *v = &r->voting;
     uint64_t now_ms = replica_now_ms(r);
-    v->doublings = replica_leader(r) != 0 ? 0 : v->doublings;
+    if (replica_leader(r) != 0 || v->led_term == 0) {
+        v->led_term = raft_current_term(&r->raft);
+        v->doublings = 0;
+    }
     if (v->is_writing) {
         return false;
     }
@@ -243,9 +269,15 @@ bool replica_vote_may_tick(struct replica *r)
         now_ms < raft_timeout(&r->raft)) {
         return true;
     }
-    if (now_ms >= v->wait_until_ms) {
-        v->doublings += v->doublings < DOUBLINGS_MAX;
-    } else if (ask_again(r)) {
+    if (v->retry_ms == 0) {
+        if (now_ms >= v->wait_until_ms) {
+            v->doublings += v->doublings < DOUBLINGS_MAX;
+        } else if (ask_again(r)) {
+            return false;
+        }
+        v->retry_ms = now_ms + random_pause_ms(r);
+    }
+    if (now_ms < v->retry_ms) {
         return false;
     }
     /* libraft would enter the next term at once. Two candidates would then both be writing when

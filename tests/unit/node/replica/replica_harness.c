@@ -280,7 +280,16 @@ void cluster_init_empty(struct cluster *c, uint64_t seed)
 
 void cluster_init(struct cluster *c, uint64_t seed)
 {
+    cluster_init_with(c, seed, HARNESS_MEMBERS);
+}
+
+void cluster_init_with(struct cluster *c, uint64_t seed, size_t n_members)
+{
     cluster_init_empty(c, seed);
+    c->founders = n_members;
+    while (c->count < n_members) {
+        (void)cluster_add_machine(c);
+    }
     for (size_t i = 0; i < c->count; i++) {
         member_bootstrap(&c->m[i]);
         assert_int_equal(member_boot(&c->m[i]), REPLICA_STARTED);

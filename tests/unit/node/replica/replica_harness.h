@@ -61,6 +61,7 @@ struct cluster {
 
 /* Bootstrapped and booted. */
 void cluster_init(struct cluster *c, uint64_t seed);
+void cluster_init_with(struct cluster *c, uint64_t seed, size_t n_members);
 /* With nothing on disk and nothing running. */
 void cluster_init_empty(struct cluster *c, uint64_t seed);
 void cluster_fini(struct cluster *c);

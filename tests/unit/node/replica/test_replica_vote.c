@@ -79,9 +79,19 @@ static void slow_disks_elect_a_leader_and_keep_it(void **state)
     }
 }
 
+static const struct member *any_leader(const struct cluster *cluster)
+{
+    for (const struct member *m = cluster->m; m < cluster->m + cluster->count; m++) {
+        if (m->r != nullptr && m->view.role == REPLICA_LEADER) {
+            return m;
+        }
+    }
+    return nullptr;
+}
+
 static bool has_any_leader(struct cluster *cluster)
 {
-    return leader->view.role == REPLICA_LEADER || has_new_leader(cluster);
+    return any_leader(cluster) != nullptr;
 }
 
 /* Two of them can become candidates, and each must then wait for the third. */
@@ -99,56 +109,21 @@ static void three_slow_members_elect_a_leader(void **state)
     }
 }
 
-static const struct member *any_leader(const struct cluster *cluster)
-{
-    for (const struct member *m = cluster->m; m < cluster->m + cluster->count; m++) {
-        if (m->r != nullptr && m->view.role == REPLICA_LEADER) {
-            return m;
-        }
-    }
-    return nullptr;
-}
-
-static bool has_leader_among_five(struct cluster *cluster)
-{
-    return any_leader(cluster) != nullptr;
-}
-
-/* Each disk syncs in `min_ms` to 2.5 s. */
-static void start_five(uint64_t seed, unsigned min_ms)
+/* Each disk syncs in `min_ms` to `max_ms`. */
+static void start_five(uint64_t seed, unsigned min_ms, unsigned max_ms)
 {
     cb_rng_init(&rng, seed);
-    cluster_init_empty(&c, seed);
-    c.founders = 5;
-    while (c.count < c.founders) {
-        (void)cluster_add_machine(&c);
-    }
-    for (struct member *m = c.m; m < c.m + c.count; m++) {
-        member_bootstrap(m);
-        assert_int_equal(member_boot(m), REPLICA_STARTED);
-    }
+    cluster_init_with(&c, seed, 5);
     leader = cluster_elect(&c);
     cluster_run_until(&c, 20000, cluster_converged);
     for (struct member *m = c.m; m < c.m + c.count; m++) {
-        m->node->disk_ms = min_ms + (unsigned)cb_rng_below(&rng, 2500 - min_ms);
+        m->node->disk_ms = min_ms + (unsigned)cb_rng_below(&rng, max_ms - min_ms);
     }
 }
 
-/* A candidate needs two voters here. The first must not depose it while the second still writes. */
-static void five_slow_members_keep_their_first_leader(void **state)
+static struct fake_node *nth_follower(size_t n)
 {
-    (void)state;
-    for (uint64_t seed = 1; seed <= 10 * (uint64_t)SEEDS; seed++) {
-        start_five(seed, 1000);
-        member_crash(leader);
-        cluster_run_until(&c, 60000, has_leader_among_five);
-        const struct member *next = any_leader(&c);
-        uint64_t term = next->view.term;
-        fake_world_run(c.world, 10000);
-        assert_int_equal(next->view.role, REPLICA_LEADER);
-        assert_int_equal(next->view.term, term);
-        cluster_fini(&c);
-    }
+    return c.m[((size_t)(leader - c.m) + n) % c.count].node;
 }
 
 static bool keeps_a_leader_for(uint64_t ms)
@@ -159,20 +134,85 @@ static bool keeps_a_leader_for(uint64_t ms)
     return before != nullptr && any_leader(&c) == before && before->view.term == term;
 }
 
+/* Returns how long it took until a leader had stayed for 5 s. */
+static uint64_t settle_within(uint64_t ms)
+{
+    uint64_t began_ms = fake_now_ms(c.world);
+    while (!keeps_a_leader_for(5000)) {
+        assert_true(fake_now_ms(c.world) < began_ms + ms);
+    }
+    return fake_now_ms(c.world) - began_ms;
+}
+
+/* A candidate needs two voters here. The first can depose it while the second still writes. */
+static void five_slow_members_depose_at_most_one_leader(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 10 * (uint64_t)SEEDS; seed++) {
+        start_five(seed, 1000, 2500);
+        member_crash(leader);
+        cluster_run_until(&c, 60000, has_any_leader);
+        if (!keeps_a_leader_for(2500)) {
+            cluster_run_until(&c, 60000, has_any_leader);
+        }
+        assert_true(keeps_a_leader_for(10000));
+        cluster_fini(&c);
+    }
+}
+
+/* Only the candidate's own voter can win here, so the candidate must let it try. */
+static void a_hung_voter_and_a_cut_link_cost_only_one_more_election(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        start_five(seed, 1, 2);
+        nth_follower(1)->files.is_stalled = true;
+        nth_follower(2)->cut_to[nth_follower(3)->id] = true;
+        nth_follower(3)->cut_to[nth_follower(2)->id] = true;
+        member_crash(leader);
+        cluster_run_until(&c, 2000, has_any_leader);
+        cluster_fini(&c);
+    }
+}
+
+/* The faster of two rivals gets every vote, but never receives the deciding one. */
+static void rivals_do_not_split_the_votes_in_every_term(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 25 * (uint64_t)SEEDS; seed++) {
+        start_five(seed, 1000, 2500);
+        nth_follower(1)->cut_to[nth_follower(3)->id] = true;
+        member_crash(leader);
+        settle_within(60000);
+        cluster_fini(&c);
+    }
+}
+
 /* The slowest voter can be writing during each pre-vote, and so never show that it is there. */
+static void five_stalled_members_elect_a_leader(void **state)
+{
+    (void)state;
+    enum { RUNS = 25 * SEEDS };
+    uint64_t total_ms = 0;
+    for (uint64_t seed = 1; seed <= RUNS; seed++) {
+        start_five(seed, 1, 7000);
+        member_crash(leader);
+        total_ms += settle_within(180000);
+        cluster_fini(&c);
+    }
+    assert_in_range(total_ms / RUNS, 0, 25000);
+}
+
 static void five_slow_members_settle_after_a_crash_during_the_election(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 25 * (uint64_t)SEEDS; seed++) {
-        start_five(seed, 1);
+        start_five(seed, 1, 2500);
         member_crash(leader);
         assert_int_equal(member_boot(leader), REPLICA_STARTED);
         fake_world_run(c.world, 1000 + cb_rng_below(&rng, 5000));
         member_crash(cluster_other(&c, leader));
-        uint64_t until_ms = fake_now_ms(c.world) + 30000;
-        while (!keeps_a_leader_for(5000)) {
-            assert_true(fake_now_ms(c.world) < until_ms);
-        }
+        settle_within(30000);
         cluster_fini(&c);
     }
 }
@@ -221,7 +261,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slow_disks_elect_a_leader_and_keep_it),
         cmocka_unit_test(three_slow_members_elect_a_leader),
-        cmocka_unit_test(five_slow_members_keep_their_first_leader),
+        cmocka_unit_test(five_slow_members_depose_at_most_one_leader),
+        cmocka_unit_test(a_hung_voter_and_a_cut_link_cost_only_one_more_election),
+        cmocka_unit_test(rivals_do_not_split_the_votes_in_every_term),
+        cmocka_unit_test(five_stalled_members_elect_a_leader),
         cmocka_unit_test(five_slow_members_settle_after_a_crash_during_the_election),
         cmocka_unit_test(disks_that_count_as_stalled_elect_a_leader_in_the_end),
         cmocka_unit_test(a_voter_whose_disk_hangs_does_not_delay_the_others),
