@@ -68,13 +68,22 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
     CB_UNREACHABLE("reason for a handover");
 }
 
-/* Compares the member's report with the leader's delay at the time of that report. A full disk may
- * never finish its write, so even a slow one is faster, unless that is waiting too. */
-static bool
-is_faster(const struct health_table *t, const struct health_row *row, struct handover_disk own)
+/* A leader whose disk is full can often still commit through its followers. Once its log has
+ * stopped growing, it serves nobody, and nothing renews the time of their last write. */
+static bool is_stuck(const struct handover *h, const struct health_table *t)
 {
-    uint64_t then_ms = cb_excess(own.delay_ms, (t->now_ns - row->contact.asked_ns) / CB_NS_PER_MS);
-    uint64_t other_ms = own.is_full ? row->report.disk_delay_ms : write_ms(row);
+    return h->disk.is_full && h->disk.delay_ms >= CB_DISK_STALLED_MS &&
+           t->now_ns - h->log.grew_ns >= CB_DISK_STALLED_MS * CB_NS_PER_MS;
+}
+
+/* Compares the member's report with the leader's delay at the time of that report. Even a slow disk
+ * is faster than a stuck leader's, unless it is waiting too. */
+static bool
+is_faster(const struct handover *h, const struct health_table *t, const struct health_row *row)
+{
+    uint64_t then_ms =
+        cb_excess(h->disk.delay_ms, (t->now_ns - row->contact.asked_ns) / CB_NS_PER_MS);
+    uint64_t other_ms = is_stuck(h, t) ? row->report.disk_delay_ms : write_ms(row);
     return then_ms >= HANDOVER_SLOW_MS && other_ms < then_ms / FASTER_BY;
 }
 
@@ -85,8 +94,7 @@ is_prompt(const struct handover *h, const struct health_table *t, const struct h
     return row->progress.silent_ms < HANDOVER_SLOW_MS && row->progress.backlog_ms == 0 &&
            row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index &&
            row->contact.reply == HEALTH_REPLY_MEMBER &&
-           (h->reason == HANDOVER_DISK ? is_faster(t, row, h->disk)
-                                       : write_ms(row) < HANDOVER_SLOW_MS);
+           (h->reason == HANDOVER_DISK ? is_faster(h, t, row) : write_ms(row) < HANDOVER_SLOW_MS);
 }
 
 /* Health comes first, then whether the member can take over at once, and can serve the proxies. */
@@ -95,8 +103,8 @@ rank_of(const struct handover *h, const struct health_table *t, const struct hea
 {
     const struct health_verdict v = health_verdict(t, row);
     bool serves_all = row->proxies_lost == 0 && row->report.shunned_ms == 0;
-    /* Beside a full disk, slow and fast ones are both prompt. */
-    bool is_fast = h->disk.is_full && write_ms(row) < HANDOVER_SLOW_MS;
+    /* For a stuck leader, slow and fast disks are both prompt. */
+    bool is_fast = is_stuck(h, t) && write_ms(row) < HANDOVER_SLOW_MS;
     return 16U * v.is_healthy + 8U * v.can_lead + 4U * is_prompt(h, t, row) + 2U * is_fast +
            serves_all;
 }
@@ -248,6 +256,10 @@ void handover_check(struct handover *h, const struct health_table *t, struct han
     uint64_t retry_ns = disk.clients_wait ? RETRY_WHILE_CLIENTS_WAIT_NS : RETRY_NS;
     bool may_retry = h->begun_ns == 0 || t->now_ns - h->begun_ns >= retry_ns;
     h->disk = disk;
+    if (h->log.last_index != t->last_index) {
+        h->log.last_index = t->last_index;
+        h->log.grew_ns = t->now_ns;
+    }
     h->proxies = reach_step(h->proxies, t);
     if (t->led_term == 0 || h->reachable_ns == 0 || !is_unreachable(t)) {
         h->reachable_ns = t->now_ns;

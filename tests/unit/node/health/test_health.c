@@ -162,35 +162,54 @@ static void a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was(v
     assert_true(slow_leader_hands_over(13000, 60000));
 }
 
-static void a_full_leader_leaves_as_soon_as_another_disk_is_idle(void **state)
+/* Returns the successor, or 0, after the leader's disk has been full for another `ms`. */
+static uint64_t stay_full(struct handover *h, uint64_t ms)
 {
-    (void)state;
-    const struct handover_disk disk = {.delay_ms = 1000, .is_full = true};
-    struct handover h = {0};
-    lead(3);
+    t.now_ns += ms * CB_NS_PER_MS;
     b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
-    b->progress.write_ms = c->progress.write_ms = 6000;
-    b->report.disk_delay_ms = c->report.disk_delay_ms = 1000; /* they may be full too */
-    handover_check(&h, &t, disk);
-    assert_int_equal(h.reason, HANDOVER_NONE);
-    c->report.disk_delay_ms = 0;
-    handover_check(&h, &t, disk);
-    assert_int_equal(h.reason, HANDOVER_DISK);
-    handover_continue(&h, &t, nullptr);
-    assert_int_equal(successor, 3);
+    successor = 0;
+    handover_check(h, &t,
+                   (struct handover_disk){.delay_ms = h->disk.delay_ms + ms, .is_full = true});
+    if (h->reason != HANDOVER_NONE) {
+        handover_continue(h, &t, nullptr);
+    }
+    return successor;
 }
 
-static void a_full_leader_prefers_a_fast_disk(void **state)
+static void a_stuck_leader_leaves_as_soon_as_another_disk_is_idle(void **state)
 {
     (void)state;
     struct handover h = {0};
     lead(3);
-    b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
+    b->progress.write_ms = c->progress.write_ms = 6000;
+    b->report.disk_delay_ms = c->report.disk_delay_ms = 1000; /* they may be full too */
+    assert_int_equal(stay_full(&h, 3000), 0);
+    c->report.disk_delay_ms = 0;
+    assert_int_equal(stay_full(&h, 0), 3);
+}
+
+static void a_full_leader_stays_while_it_commits_through_slow_followers(void **state)
+{
+    (void)state;
+    struct handover h = {0};
+    lead(3);
+    b->progress.write_ms = c->progress.write_ms = 2500;
+    for (int i = 0; i < 5; i++) {
+        b->progress.match_index = c->progress.match_index = ++t.last_index;
+        assert_int_equal(stay_full(&h, 1000), 0);
+    }
+    assert_int_equal(stay_full(&h, 2000), 0);
+    assert_int_not_equal(stay_full(&h, 1000), 0);
+}
+
+static void a_stuck_leader_prefers_a_fast_disk(void **state)
+{
+    (void)state;
+    struct handover h = {0};
+    lead(3);
     b->progress.write_ms = 2500;
     c->progress.silent_ms = 10;
-    handover_check(&h, &t, (struct handover_disk){.delay_ms = 1000, .is_full = true});
-    handover_continue(&h, &t, nullptr);
-    assert_int_equal(successor, 3);
+    assert_int_equal(stay_full(&h, 3000), 3);
 }
 
 static void a_leader_with_a_backlog_hands_over_only_to_a_member_without_one(void **state)
@@ -244,8 +263,9 @@ int main(void)
         cmocka_unit_test(the_healthiest_member_succeeds),
         cmocka_unit_test(an_idle_disk_is_not_taken_for_a_fast_one),
         cmocka_unit_test(a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was),
-        cmocka_unit_test(a_full_leader_leaves_as_soon_as_another_disk_is_idle),
-        cmocka_unit_test(a_full_leader_prefers_a_fast_disk),
+        cmocka_unit_test(a_stuck_leader_leaves_as_soon_as_another_disk_is_idle),
+        cmocka_unit_test(a_full_leader_stays_while_it_commits_through_slow_followers),
+        cmocka_unit_test(a_stuck_leader_prefers_a_fast_disk),
         cmocka_unit_test(a_leader_with_a_backlog_hands_over_only_to_a_member_without_one),
         cmocka_unit_test(the_leader_waits_for_a_slow_successors_log_and_vote),
     };
