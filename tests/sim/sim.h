@@ -115,6 +115,7 @@ struct sim_node {
     uint64_t successor;                 /* to which it has sent TimeoutNow in this event; 0: none */
     uint64_t blind_term;                /* in which it let libraft choose a successor */
     uint64_t status_ns;                 /* when its status was last checked */
+    uint64_t reserved, reserved_index;  /* its reserved jobs after the entry with that index */
     uint64_t bound_hits[JSM_LIMIT_END]; /* of its machine, as last counted */
     bool disk_is_full;
     bool disk_is_low;            /* it has less than SIM_RESERVE_SPACE free */

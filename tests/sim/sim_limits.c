@@ -11,6 +11,7 @@
 #define JOB_SCALE 500
 /* An empty state machine keeps up to so much in pools and buffers. */
 #define EMPTY_BYTES (400 * CB_KIB)
+#define CHANGES_OF_A_REQUEUE UINT64_C(3)
 
 void sim_limits_scale_memory(void *data, struct jsm_memory *state)
 {
@@ -43,21 +44,32 @@ static void count_hits(struct sim_node *n, const struct jsm *machine)
 
 /* Returns the changes of jobs that an item may cause without steps. The leader limits the items
  * that can cause many, so those are excused. */
-static uint64_t job_allowance(const struct sim_options *o, const struct jsm_item *item)
+static uint64_t job_allowance(const struct jsm_item *item)
 {
-    enum { CHANGES_OF_A_COMMAND = 8, CHANGES_OF_A_REQUEUE = 3, EXCUSED = 1000000 };
+    enum { CHANGES_OF_A_COMMAND = 8, EXCUSED = 1000000 };
     enum cb_op op = item->command.op;
     if (op == CB_OP_KICK || op == CB_OP_KICK_IF) {
         return EXCUSED;
     }
-    if (op == CB_OP_CONN_CLOSE || op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP) {
-        return (uint64_t)SC_HELD_MAX * CHANGES_OF_A_REQUEUE;
+    bool closes = op == CB_OP_CONN_CLOSE || op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP;
+    return closes ? SC_HELD_MAX * CHANGES_OF_A_REQUEUE : CHANGES_OF_A_COMMAND;
+}
+
+/* Returns true if the jobs of ending sessions explain `excess` changes. An OPEN can end the session
+ * of an earlier process. After a start or a fetched state, only the limit is known. */
+static bool
+is_excused(const struct sim_node *n, const struct jsm_entry *e, uint64_t index, uint64_t excess)
+{
+    uint64_t held = 0;
+    for (const struct jsm_item *item = e->items; item < e->items + e->n_items; item++) {
+        if (item->kind == JSM_ITEM_END_SESSION || item->kind == JSM_ITEM_OPEN) {
+            held += n->sim->options.bounds.max[JSM_LIMIT_BLAMED_JOBS];
+        }
     }
-    /* Policies apply to an ending session's jobs one by one, up to this limit. An OPEN can end the
-     * session of an earlier process. */
-    bool may_end_session = item->kind == JSM_ITEM_END_SESSION || item->kind == JSM_ITEM_OPEN;
-    uint64_t n_held = may_end_session ? o->bounds.max[JSM_LIMIT_BLAMED_JOBS] : 0;
-    return CHANGES_OF_A_COMMAND + n_held * CHANGES_OF_A_REQUEUE;
+    if (n->reserved_index + 1 == index) {
+        held = cb_min(held, n->reserved);
+    }
+    return excess <= held * CHANGES_OF_A_REQUEUE && sim_excuse(n->sim, SIM_EXCUSE_ending_session);
 }
 
 /* The state machine counts its work apart from its steps, so this finds work that it does not
@@ -73,10 +85,11 @@ static void check_work(struct sim_node *n, const struct jsm_entry *e, const stru
     uint64_t widest = cb_min(o->bounds.max[JSM_LIMIT_WATCHES], SC_TUBES_MAX);
     uint64_t watches = 2 * (steps * o->bounds.watches_per_step + 2 * widest);
     for (uint32_t i = 0; i < e->n_items; i++) {
-        jobs += job_allowance(o, &e->items[i]);
+        jobs += job_allowance(&e->items[i]);
         watches += 2 * widest;
     }
-    if (work.jobs > jobs || work.watches > watches) {
+    if ((work.jobs > jobs && !is_excused(n, e, jsm_index(machine), work.jobs - jobs)) ||
+        work.watches > watches) {
         sim_fail(n->sim, "steps",
                  "an entry of %u items and %" PRIu64 " steps changed %" PRIu64
                  " jobs and visited %" PRIu64 " watches",
@@ -93,5 +106,9 @@ void sim_limits_applied(struct sim_node *n, struct cb_span bytes, const struct j
         CB_ASSERT(entry_decode(&decoder, bytes, &header, &entry) == ENTRY_OK);
         check_work(n, &entry, machine);
         count_hits(n, machine);
+        struct jsm_view stats;
+        jsm_read_stats(machine, &stats);
+        n->reserved = stats.reserved;
+        n->reserved_index = jsm_index(machine);
     }
 }
