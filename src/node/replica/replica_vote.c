@@ -190,7 +190,8 @@ static bool is_impatient_voter(struct replica *r, const struct raft_message *m)
 {
     return m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote &&
            raft_state(&r->raft) == RAFT_CANDIDATE && !r->voting.request.pre_vote &&
-           leaderless_terms(r) > 1 && replica_is_member(r, m->server_id) &&
+           r->voting.retry_ms == 0 && leaderless_terms(r) > 1 &&
+           replica_is_member(r, m->server_id) &&
            replica_peer_of(r, m->server_id)->voted_term == raft_current_term(&r->raft);
 }
 
