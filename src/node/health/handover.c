@@ -69,10 +69,10 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
 }
 
 /* A leader whose disk is full can often still commit through its followers. Once its log has
- * stopped growing, it serves nobody, and nothing renews the time of their last write. */
+ * stopped growing although clients wait, nothing renews the time of their last write. */
 static bool is_stuck(const struct handover *h, const struct health_table *t)
 {
-    return h->disk.is_full && h->disk.delay_ms >= CB_DISK_STALLED_MS &&
+    return h->disk.is_full && h->disk.clients_wait && h->disk.delay_ms >= CB_DISK_STALLED_MS &&
            t->now_ns - h->log.grew_ns >= CB_DISK_STALLED_MS * CB_NS_PER_MS;
 }
 

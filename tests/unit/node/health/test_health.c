@@ -168,8 +168,9 @@ static uint64_t stay_full(struct handover *h, uint64_t ms)
     t.now_ns += ms * CB_NS_PER_MS;
     b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
     successor = 0;
-    handover_check(h, &t,
-                   (struct handover_disk){.delay_ms = h->disk.delay_ms + ms, .is_full = true});
+    const struct handover_disk disk = {
+        .delay_ms = h->disk.delay_ms + ms, .is_full = true, .clients_wait = true};
+    handover_check(h, &t, disk);
     if (h->reason != HANDOVER_NONE) {
         handover_continue(h, &t, nullptr);
     }
@@ -200,6 +201,19 @@ static void a_full_leader_stays_while_it_commits_through_slow_followers(void **s
     }
     assert_int_equal(stay_full(&h, 2000), 0);
     assert_int_not_equal(stay_full(&h, 1000), 0);
+}
+
+static void an_idle_leader_is_not_stuck(void **state)
+{
+    (void)state;
+    struct handover h = {0};
+    lead(3);
+    t.now_ns += 5 * CB_NS_PER_S;
+    b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
+    b->progress.write_ms = c->progress.write_ms = 2500;
+    handover_check(&h, &t, (struct handover_disk){.delay_ms = 5000, .is_full = true});
+    assert_int_equal(h.reason, HANDOVER_NONE);
+    assert_int_not_equal(stay_full(&h, 0), 0);
 }
 
 static void a_stuck_leader_prefers_a_fast_disk(void **state)
@@ -265,6 +279,7 @@ int main(void)
         cmocka_unit_test(a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was),
         cmocka_unit_test(a_stuck_leader_leaves_as_soon_as_another_disk_is_idle),
         cmocka_unit_test(a_full_leader_stays_while_it_commits_through_slow_followers),
+        cmocka_unit_test(an_idle_leader_is_not_stuck),
         cmocka_unit_test(a_stuck_leader_prefers_a_fast_disk),
         cmocka_unit_test(a_leader_with_a_backlog_hands_over_only_to_a_member_without_one),
         cmocka_unit_test(the_leader_waits_for_a_slow_successors_log_and_vote),
