@@ -621,6 +621,7 @@ void sim_answers_bind(struct sim_answers *a,
 void sim_answers_looks(struct sim_answers *a, uint64_t instance, const struct wire_to_node *m);
 struct sim_grant {
     uint64_t applied_ns;
+    uint64_t clock_ahead_ns; /* of the run, at that time */
     bool is_late; /* the leader sent it so late that an ordered job must be confirmed first */
 };
 /* The leader sends this message to the session's proxy. */

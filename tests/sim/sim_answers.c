@@ -150,7 +150,7 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
         struct grants *g = grants_of(a, session, r->conn);
         g->requests = room(g->requests, g->n, &g->cap, sizeof g->requests[0]);
         g->requests[g->n++] = r->request;
-        g->last = (struct sim_grant){.applied_ns = sim_now(s)};
+        g->last = (struct sim_grant){.applied_ns = sim_now(s), .clock_ahead_ns = s->clock_ahead_ns};
         g->is_exempt = sim_oracle_model(s->oracle)->is_repeated_grant;
     }
     s->counters.puts_refused += r->outcome == JSM_OUT_OF_MEMORY;

@@ -89,6 +89,7 @@ static void finish(struct app *a)
         return;
     }
     a->run->effect_ns = sim_now(a->sim);
+    a->run->skipped_ns = a->sim->clock_ahead_ns - a->run->grant.clock_ahead_ns;
     a->run->has_lost_conn = a->socket == NULL;
     delete_job(a);
 }

@@ -23,12 +23,19 @@ struct stretch {
     uint64_t delay_ns; /* that a lasting degradation may add to a wait */
 };
 
+/* A look at which the quorum waited for a cause that the simulator made. */
+struct slow_look {
+    uint64_t ns;
+    enum sim_excuse cause;
+};
+
 struct proxy_calm {
     struct stretch *list; /* the last one may still go on */
     size_t n, cap;
-    uint64_t seen;     /* what the last one is like; 0: there is none now */
-    uint64_t *slow_ns; /* the looks at which the quorum waited for a slow commit */
+    uint64_t seen; /* what the last one is like; 0: there is none now */
+    struct slow_look *slow;
     size_t n_slow, cap_slow;
+    uint64_t quorum_index; /* at the last look */
 };
 
 struct sim_calm {
@@ -159,6 +166,35 @@ static bool quorum_waits_for_commit(struct sim *s, uint32_t nodes)
     return has_slow_commit && (!can_one_serve || acknowledging <= sim_members_now(s, members) / 2);
 }
 
+/* Returns the highest index that a majority of the members, all among `nodes`, has stored. */
+static uint64_t quorum_index(struct sim *s, uint32_t nodes)
+{
+    uint64_t members[ENGINE_NODES_MAX];
+    uint32_t majority = sim_members_now(s, members) / 2 + 1;
+    uint64_t highest = 0;
+    for (unsigned id = 1; id <= s->options.nodes; id++) {
+        uint64_t index = fake_disk_last(&s->nodes[id].fake->disk);
+        uint32_t n = 0;
+        for (unsigned other = 1; other <= s->options.nodes; other++) {
+            n += (nodes >> other & 1) != 0 && fake_disk_last(&s->nodes[other].fake->disk) >= index;
+        }
+        highest = n >= majority ? cb_max(highest, index) : highest;
+    }
+    return highest;
+}
+
+static enum sim_excuse slowed_by(struct sim *s, struct proxy_calm *c, uint32_t nodes)
+{
+    uint64_t before = c->quorum_index;
+    c->quorum_index = quorum_index(s, nodes);
+    if (quorum_waits_for_commit(s, nodes)) {
+        return SIM_EXCUSE_slow_commits;
+    }
+    bool catches_up = c->quorum_index > before && c->quorum_index < sim_oracle_index(s->oracle);
+    return catches_up && s->options.inflight_max == CB_RAFT_INFLIGHT_MIN ? SIM_EXCUSE_small_window
+                                                                         : SIM_NO_EXCUSE;
+}
+
 /* Rises with whatever may cost a leader or a connection, however short it is. */
 static uint64_t disturbances(const struct sim *s)
 {
@@ -170,7 +206,8 @@ static uint64_t disturbances(const struct sim *s)
 }
 
 /* What the calm is like; 0: there is none. */
-static uint64_t calm_of(struct sim *s, const struct sim_proxy *p, bool *is_slow)
+static uint64_t
+calm_of(struct sim *s, const struct sim_proxy *p, struct proxy_calm *c, enum sim_excuse *cause)
 {
     const struct fake_net_faults *net = fake_world_net(s->world);
     if (s->lasting != NULL) {
@@ -182,7 +219,7 @@ static uint64_t calm_of(struct sim *s, const struct sim_proxy *p, bool *is_slow)
         return 0;
     }
     uint32_t nodes = core_of(s, p);
-    *is_slow = quorum_waits_for_commit(s, nodes);
+    *cause = slowed_by(s, c, nodes);
     uint64_t like[2] = {nodes, disturbances(s)};
     return nodes == 0 ? 0 : cb_hash(like, sizeof like) | 1;
 }
@@ -190,8 +227,8 @@ static uint64_t calm_of(struct sim *s, const struct sim_proxy *p, bool *is_slow)
 static void look_at(struct sim *s, const struct sim_proxy *p, struct proxy_calm *c)
 {
     uint64_t now = sim_now(s);
-    bool is_slow = false;
-    uint64_t seen = calm_of(s, p, &is_slow);
+    enum sim_excuse cause = SIM_NO_EXCUSE;
+    uint64_t seen = calm_of(s, p, c, &cause);
     if (seen != 0 && seen != c->seen) {
         if (c->n == c->cap) {
             c->cap = c->cap == 0 ? 64 : 2 * c->cap;
@@ -203,12 +240,12 @@ static void look_at(struct sim *s, const struct sim_proxy *p, struct proxy_calm 
         s->counters.calm_ms += (now - c->list[c->n - 1].until_ns) / CB_NS_PER_MS;
         c->list[c->n - 1].until_ns = now;
     }
-    if (seen != 0 && is_slow) {
+    if (seen != 0 && cause != SIM_NO_EXCUSE) {
         if (c->n_slow == c->cap_slow) {
             c->cap_slow = cb_max(64, 2 * c->cap_slow);
-            c->slow_ns = cb_realloc(c->slow_ns, c->cap_slow * sizeof c->slow_ns[0]);
+            c->slow = cb_realloc(c->slow, c->cap_slow * sizeof c->slow[0]);
         }
-        c->slow_ns[c->n_slow++] = now;
+        c->slow[c->n_slow++] = (struct slow_look){now, cause};
     }
     c->seen = seen;
 }
@@ -232,7 +269,7 @@ void sim_calm_start(struct sim *s)
 
 /* ---- what of it concerns a client ---- */
 
-/* Returns the length of a wait. If only slow commits make it too long, it leaves out their time. */
+/* Returns the length of a wait. If only slow looks make it too long, it leaves out their time. */
 static uint64_t unexcused_ns(struct sim *s,
                              const struct proxy_calm *c,
                              uint64_t from_ns,
@@ -240,11 +277,15 @@ static uint64_t unexcused_ns(struct sim *s,
                              uint64_t limit_ns)
 {
     uint64_t whole_ns = cb_excess(until_ns, from_ns), rest_ns = whole_ns;
-    for (size_t i = c->n_slow; i > 0 && c->slow_ns[i - 1] > from_ns; i--) {
-        rest_ns = cb_excess(rest_ns, c->slow_ns[i - 1] <= until_ns ? LOOK_NS : 0);
+    enum sim_excuse cause = SIM_NO_EXCUSE;
+    for (size_t i = c->n_slow; i > 0 && c->slow[i - 1].ns > from_ns; i--) {
+        if (c->slow[i - 1].ns <= until_ns) {
+            rest_ns = cb_excess(rest_ns, LOOK_NS);
+            cause = c->slow[i - 1].cause;
+        }
     }
     bool is_cause = whole_ns > limit_ns && rest_ns <= limit_ns;
-    return is_cause && sim_excuse(s, SIM_EXCUSE_slow_commits) ? rest_ns : whole_ns;
+    return is_cause && sim_excuse(s, cause) ? rest_ns : whole_ns;
 }
 
 static uint64_t

@@ -75,7 +75,8 @@ struct seen_job {
 
     /* Only of a careful worker's run. */
     const struct seen_conn *conn;
-    uint64_t effect_ns; /* 0: it had none */
+    uint64_t effect_ns;  /* 0: it had none */
+    uint64_t skipped_ns; /* by which wall clocks put the cluster's clock forward until then */
     bool has_closed, has_lost_conn;
     /* The log tells these two, which show whether a slow reply is excused. */
     struct sim_grant grant;

@@ -59,6 +59,10 @@ static enum sim_excuse excuse_run(const struct seen_tube *t, const struct seen_j
     if (!needed_confirmation && run->effect_ns + TTR_MARGIN_NS > run->grant.applied_ns + ttr_ns) {
         return SIM_EXCUSE_slow_reply;
     }
+    if (run->skipped_ns > 0 &&
+        run->effect_ns + run->skipped_ns + TTR_MARGIN_NS > run->grant.applied_ns + ttr_ns) {
+        return SIM_EXCUSE_clock_ahead;
+    }
     return SIM_NO_EXCUSE;
 }
 
