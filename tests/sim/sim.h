@@ -349,14 +349,6 @@ void sim_upgrade_start(struct sim *s);
 void sim_upgrade_applied(struct sim *s, uint32_t level);
 void sim_upgrade_end(struct sim *s);
 
-/* ---- sim_limits.c ---- */
-
-#define SIM_SMALL_MEMORY (256 * CB_MIB)
-/* For core_env. */
-void sim_limits_scale_memory(void *data, struct jsm_memory *state);
-/* The node has applied these bytes. */
-void sim_limits_applied(struct sim_node *n, struct cb_span bytes, const struct jsm *machine);
-
 /* ---- sim_disk.c ---- */
 
 #define SIM_SMALL_DISK (SIM_RESERVE_SPACE + 32 * CB_MIB)

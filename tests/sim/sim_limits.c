@@ -1,4 +1,5 @@
-/* Seeds with small limits: which limits they reach, and that no entry exceeds its steps. */
+#include "sim/sim_limits.h"
+
 #include <inttypes.h>
 
 #include "common/base/cb_math.h"

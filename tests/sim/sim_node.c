@@ -8,6 +8,7 @@
 #include "sim/sim.h"
 #include "sim/sim_age.h"
 #include "sim/sim_grid.h"
+#include "sim/sim_limits.h"
 
 #define TURN_MAX_NS 200000 /* from an event to the end of the loop's turn */
 #define WORK_NS (20 * CB_NS_PER_MS)

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "sim/sim_faults_internal.h"
+#include "sim/sim_limits.h"
 
 /* From a look at a disk to the entry that it leads to: an answer counts for a while, and an entry
  * can wait for a majority. */
