@@ -40,6 +40,7 @@ struct proxy_calm {
 
 struct sim_calm {
     uint64_t not_before_ns;
+    uint64_t disturbances; /* at the last look */
     struct proxy_calm proxies[SIM_PROXIES_MAX];
     struct {
         uint8_t proxy;
@@ -256,6 +257,7 @@ static void on_look(void *arg)
     for (uint32_t i = 0; i < s->options.proxies; i++) {
         look_at(s, &s->proxies[i], &s->calm->proxies[i]);
     }
+    s->calm->disturbances = disturbances(s);
     sim_at(s, sim_now(s) + LOOK_NS, on_look, s);
 }
 
@@ -348,7 +350,15 @@ void sim_calm_gives_up(const struct sim_proxy *p, const char *why)
 /* That needs only an outage in progress, not one that has lasted for the whole lease. */
 void sim_calm_drops_puts(const struct sim_proxy *p)
 {
-    check_gives_up(p, "puts dropped", SIM_CALM_STALL_MAX_NS + CB_NS_PER_S);
+    const uint64_t within_ns = SIM_CALM_STALL_MAX_NS + CB_NS_PER_S;
+    struct sim *s = p->sim;
+    /* A crash since the last look closes the stream at once, and overdue puts are dropped then. */
+    if (disturbances(s) != s->calm->disturbances &&
+        sim_calm_exceeds(p, cb_excess(sim_now(s), within_ns), SIM_CALM_STALL_MAX_NS)) {
+        (void)sim_excuse(s, SIM_EXCUSE_new_outage);
+        return;
+    }
+    check_gives_up(p, "puts dropped", within_ns);
 }
 
 static uint64_t without_cause_ns(void *data, uint32_t conn, uint64_t from_ns, uint64_t until_ns)
