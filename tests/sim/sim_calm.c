@@ -187,13 +187,14 @@ static uint64_t quorum_index(struct sim *s, uint32_t nodes)
 static enum sim_excuse slowed_by(struct sim *s, struct proxy_calm *c, uint32_t nodes)
 {
     uint64_t before = c->quorum_index;
-    c->quorum_index = quorum_index(s, nodes);
+    if (s->options.inflight_max == CB_RAFT_INFLIGHT_MIN) {
+        c->quorum_index = quorum_index(s, nodes);
+    }
     if (quorum_waits_for_commit(s, nodes)) {
         return SIM_EXCUSE_slow_commits;
     }
     bool catches_up = c->quorum_index > before && c->quorum_index < sim_oracle_index(s->oracle);
-    return catches_up && s->options.inflight_max == CB_RAFT_INFLIGHT_MIN ? SIM_EXCUSE_small_window
-                                                                         : SIM_NO_EXCUSE;
+    return catches_up ? SIM_EXCUSE_small_window : SIM_NO_EXCUSE;
 }
 
 /* Rises with whatever may cost a leader or a connection, however short it is. */
