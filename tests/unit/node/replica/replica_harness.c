@@ -266,16 +266,21 @@ struct member *cluster_add_machine(struct cluster *c)
     return m;
 }
 
-void cluster_init_empty(struct cluster *c, uint64_t seed)
+static void init_machines(struct cluster *c, uint64_t seed, size_t n_members)
 {
     memset(c, 0, sizeof *c);
     c->world = fake_world_create(seed);
     replica_config_default(&c->config);
     c->config.members = c->members;
-    c->founders = HARNESS_MEMBERS;
-    while (c->count < HARNESS_MEMBERS) {
+    c->founders = n_members;
+    while (c->count < n_members) {
         (void)cluster_add_machine(c);
     }
+}
+
+void cluster_init_empty(struct cluster *c, uint64_t seed)
+{
+    init_machines(c, seed, HARNESS_MEMBERS);
 }
 
 void cluster_init(struct cluster *c, uint64_t seed)
@@ -285,11 +290,7 @@ void cluster_init(struct cluster *c, uint64_t seed)
 
 void cluster_init_with(struct cluster *c, uint64_t seed, size_t n_members)
 {
-    cluster_init_empty(c, seed);
-    c->founders = n_members;
-    while (c->count < n_members) {
-        (void)cluster_add_machine(c);
-    }
+    init_machines(c, seed, n_members);
     for (size_t i = 0; i < c->count; i++) {
         member_bootstrap(&c->m[i]);
         assert_int_equal(member_boot(&c->m[i]), REPLICA_STARTED);
