@@ -26,7 +26,7 @@ function(cb_add_test name label timeout)
   set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
 endfunction()
 
-# Linking hundreds of tests is a large part of a build, and gold needs half the time.
+# Linking hundreds of tests is a large part of a build. Gold needs half the time, and a build id would add a fifth.
 include(CheckLinkerFlag)
 check_linker_flag(C -fuse-ld=gold CB_HAS_GOLD)
 
@@ -46,7 +46,7 @@ function(cb_test name)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests)
   target_link_libraries(${name} PRIVATE ${A_LINK} ${A_PRIVATE} PkgConfig::CMOCKA cb_warnings)
-  target_link_options(${name} PRIVATE $<$<BOOL:${CB_HAS_GOLD}>:-fuse-ld=gold>)
+  target_link_options(${name} PRIVATE $<$<BOOL:${CB_HAS_GOLD}>:-fuse-ld=gold> LINKER:--build-id=none)
   # The libraries under test keep the build's flags. The test's own code only has to compile quickly.
   target_compile_options(${name} PRIVATE -O0 $<$<NOT:$<CONFIG:Debug>>:-g1 -fno-lto -U_FORTIFY_SOURCE>)
   cb_add_test(${name} ${A_LABELS} ${A_TIMEOUT} ${name} ${A_ARGS})
