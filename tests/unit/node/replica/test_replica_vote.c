@@ -188,6 +188,47 @@ static void rivals_do_not_split_the_votes_in_every_term(void **state)
     }
 }
 
+struct elections {
+    uint64_t first_term;                 /* after the leader's loss */
+    uint64_t term_of[HARNESS_SLOTS + 1]; /* by id; 0: it has begun a pre-vote since */
+    uint64_t voted_in[HARNESS_SLOTS + 1][HARNESS_SLOTS + 1]; /* by candidate and voter */
+    unsigned released_voters;
+};
+
+static void count_released_voters(void *ctx, raft_id from, const struct raft_message *m)
+{
+    struct elections *e = ctx;
+    const struct raft_request_vote_result *result = &m->request_vote_result;
+    if (m->type == RAFT_REQUEST_VOTE) {
+        e->term_of[from] = m->request_vote.pre_vote ? 0 : m->request_vote.term;
+    } else if (m->type == RAFT_REQUEST_VOTE_RESULT && result->vote_granted) {
+        uint64_t term = e->term_of[from];
+        if (!result->pre_vote) {
+            e->voted_in[m->server_id][from] = result->term;
+        } else if (term > e->first_term && e->voted_in[from][m->server_id] == term) {
+            e->released_voters += c.m[from - 1].view.role == REPLICA_CANDIDATE;
+        }
+    }
+}
+
+/* Otherwise its random pause would delay every member that has voted for it. */
+static void a_failed_candidate_lets_its_voters_try_while_it_pauses(void **state)
+{
+    (void)state;
+    unsigned released_voters = 0;
+    for (uint64_t seed = 1; seed <= 5 * (uint64_t)SEEDS; seed++) {
+        start_five(seed, 1000, 2500);
+        struct elections elections = {.first_term = leader->view.term + 1};
+        fake_world_on_send(c.world, count_released_voters, &elections);
+        nth_follower(1)->cut_to[nth_follower(3)->id] = true;
+        member_crash(leader);
+        settle_within(60000);
+        cluster_fini(&c);
+        released_voters += elections.released_voters;
+    }
+    assert_true(released_voters > 0);
+}
+
 /* The slowest voter can be writing during each pre-vote, and so never show that it is there. */
 static void five_stalled_members_elect_a_leader(void **state)
 {
@@ -264,6 +305,7 @@ int main(void)
         cmocka_unit_test(five_slow_members_depose_at_most_one_leader),
         cmocka_unit_test(a_hung_voter_and_a_cut_link_cost_only_one_more_election),
         cmocka_unit_test(rivals_do_not_split_the_votes_in_every_term),
+        cmocka_unit_test(a_failed_candidate_lets_its_voters_try_while_it_pauses),
         cmocka_unit_test(five_stalled_members_elect_a_leader),
         cmocka_unit_test(five_slow_members_settle_after_a_crash_during_the_election),
         cmocka_unit_test(disks_that_count_as_stalled_elect_a_leader_in_the_end),
