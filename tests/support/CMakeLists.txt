@@ -15,3 +15,16 @@ target_link_libraries(cb_test_store_mem PUBLIC nd_store cb_base PRIVATE cb_warni
 add_library(cb_test_jsm_driver STATIC jsm_driver.c)
 target_include_directories(cb_test_jsm_driver PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(cb_test_jsm_driver PUBLIC nd_jsm cb_base PRIVATE cb_warnings)
+
+# Optimizing the daemons as a whole takes longer than the short tests, and repeats after every edit. So those tests run
+# programs that are linked from the same libraries without it.
+if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+  set(bin ${CMAKE_BINARY_DIR}/short-bin)
+  foreach(program IN ITEMS coolbeans coolbeans-node coolbeans-proxy)
+    get_target_property(libraries ${program} LINK_LIBRARIES)
+    get_target_property(folder ${program} SOURCE_DIR)
+    cb_program(short-${program} SOURCES ${folder}/main.c LINK ${libraries})
+    set_target_properties(short-${program} PROPERTIES OUTPUT_NAME ${program} RUNTIME_OUTPUT_DIRECTORY ${bin})
+  endforeach()
+  set(CB_SHORT_BIN ${bin} PARENT_SCOPE)
+endif()

@@ -8,24 +8,11 @@ execute_process(COMMAND ${CB_PYTHON} -m cbtest.marks ${scripts}
   OUTPUT_FILE ${CMAKE_CURRENT_BINARY_DIR}/marks.cmake COMMAND_ERROR_IS_FATAL ANY)
 include(${CMAKE_CURRENT_BINARY_DIR}/marks.cmake)
 
-# Optimizing the daemons as a whole takes longer than the short tests, and repeats after every edit. So those tests run
-# programs that are linked from the same libraries without it.
-set(short_bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
-if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-  set(short_bin ${CMAKE_BINARY_DIR}/short-bin)
-  foreach(program IN ITEMS coolbeans coolbeans-node coolbeans-proxy)
-    get_target_property(libraries ${program} LINK_LIBRARIES)
-    get_target_property(folder ${program} SOURCE_DIR)
-    cb_program(short-${program} SOURCES ${folder}/main.c LINK ${libraries})
-    set_target_properties(short-${program} PROPERTIES OUTPUT_NAME ${program} RUNTIME_OUTPUT_DIRECTORY ${short_bin})
-  endforeach()
-endif()
-
 # Adds one test for cb_system_test, whose variables it reads. The further arguments select the functions.
 function(cb_system_part name label timeout releases)
   set(bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
-  if(label STREQUAL "short")
-    set(bin ${short_bin})
+  if(label STREQUAL "short" AND CB_SHORT_BIN)
+    set(bin ${CB_SHORT_BIN})
   endif()
   cb_add_test(${name} ${label} ${timeout} ${CB_PYTHON} ${script} --bin ${bin} ${ARGN} ${A_ARGS})
   list(REMOVE_DUPLICATES releases)
