@@ -77,8 +77,7 @@ endfunction()
 # One preset is enough, because each fault is compiled again.
 function(cb_test_mutants name)
   if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT CB_SANITIZE AND CMAKE_GENERATOR STREQUAL "Ninja")
-    add_test(NAME ${name}_mutants COMMAND ${CB_PYTHON} ${CMAKE_SOURCE_DIR}/tests/unit/mutants.py
+    cb_add_test(${name}_mutants long 600 ${CB_PYTHON} ${CMAKE_SOURCE_DIR}/tests/unit/mutants.py
       ${CMAKE_BINARY_DIR} ${name} ${CMAKE_CURRENT_SOURCE_DIR}/mutants)
-    set_tests_properties(${name}_mutants PROPERTIES LABELS unit TIMEOUT 600)
   endif()
 endfunction()
