@@ -153,7 +153,8 @@ def with_thread_sanitizer() -> Iterator[Check]:
 
 def all_checks() -> Iterator[Check]:
     yield from (KUBERNETES, GUEST)
-    yield Check("ci/all", ("scripts/test", "--ci"), seconds=900, slots=SLOTS, reports="build/results/*.junit.xml")
+    yield Check("ci/all", ("env", "ASAN_OPTIONS=detect_stack_use_after_return=1", "scripts/test", "--ci"), seconds=900,
+                slots=SLOTS, reports="build/results/*.junit.xml")
     yield from with_thread_sanitizer()
 
     simulator = (*PRODUCT, *SUPPORT, "tests/sim", "tests/model")
