@@ -175,19 +175,6 @@ static void a_hung_voter_and_a_cut_link_cost_only_one_more_election(void **state
     }
 }
 
-/* The faster of two rivals gets every vote, but never receives the deciding one. */
-static void rivals_do_not_split_the_votes_in_every_term(void **state)
-{
-    (void)state;
-    for (uint64_t seed = 1; seed <= 25 * (uint64_t)SEEDS; seed++) {
-        start_five(seed, 1000, 2500);
-        nth_follower(1)->cut_to[nth_follower(3)->id] = true;
-        member_crash(leader);
-        settle_within(60000);
-        cluster_fini(&c);
-    }
-}
-
 struct elections {
     uint64_t first_term;                 /* after the leader's loss */
     uint64_t term_of[HARNESS_SLOTS + 1]; /* by id; 0: it has begun a pre-vote since */
@@ -211,12 +198,13 @@ static void count_released_voters(void *ctx, raft_id from, const struct raft_mes
     }
 }
 
-/* Otherwise its random pause would delay every member that has voted for it. */
-static void a_failed_candidate_lets_its_voters_try_while_it_pauses(void **state)
+/* The faster of two rivals gets every vote, but never receives the deciding one. A failed candidate
+ * then pauses, and must let its voters try meanwhile. */
+static void rivals_do_not_split_the_votes_in_every_term(void **state)
 {
     (void)state;
     unsigned released_voters = 0;
-    for (uint64_t seed = 1; seed <= 5 * (uint64_t)SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= 25 * (uint64_t)SEEDS; seed++) {
         start_five(seed, 1000, 2500);
         struct elections elections = {.first_term = leader->view.term + 1};
         fake_world_on_send(c.world, count_released_voters, &elections);
@@ -305,7 +293,6 @@ int main(void)
         cmocka_unit_test(five_slow_members_depose_at_most_one_leader),
         cmocka_unit_test(a_hung_voter_and_a_cut_link_cost_only_one_more_election),
         cmocka_unit_test(rivals_do_not_split_the_votes_in_every_term),
-        cmocka_unit_test(a_failed_candidate_lets_its_voters_try_while_it_pauses),
         cmocka_unit_test(five_stalled_members_elect_a_leader),
         cmocka_unit_test(five_slow_members_settle_after_a_crash_during_the_election),
         cmocka_unit_test(disks_that_count_as_stalled_elect_a_leader_in_the_end),
