@@ -16,8 +16,8 @@ add_library(cb_test_jsm_driver STATIC jsm_driver.c)
 target_include_directories(cb_test_jsm_driver PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(cb_test_jsm_driver PUBLIC nd_jsm cb_base PRIVATE cb_warnings)
 
-# Optimizing the daemons as a whole takes longer than the short tests, and repeats after every edit. So those tests run
-# programs that are linked from the same libraries without it.
+# Optimizing the daemons as a whole would take a sixth of the quick tests' build, and repeat after every edit. So the
+# short tests run programs that are linked from the same libraries without it. The tool must be in the same folder.
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   set(bin ${CMAKE_BINARY_DIR}/short-bin)
   foreach(program IN ITEMS coolbeans coolbeans-node coolbeans-proxy)
