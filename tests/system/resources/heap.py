@@ -137,13 +137,14 @@ def heaps_at_rest(c, url, client):
     """Returns each daemon's smallest heap, while one client replaces the nodes' logs with equal, small entries."""
     until("the end of the tubes and sessions that were used once", 120, every=0.2,
           condition=lambda: sorted(client.list_tubes()) == ["default", "lasting"])
-    # The dashboard keeps its last list of tubes, and timing decides how many of the earlier rounds' tubes were in it.
-    dashboard.call(url, "GET", "overview")
     # LMDB keeps the pages of its largest commit until it is reopened.
     c.tool("compact", c.via_nodes, "--timeout", "120s", timeout=400)
     smallest = {}
     for _ in range(LOG_ENTRIES // 2):
         client.delete(client.put(b""))
+        # Timing decides how long the dashboard's last list of tubes is, and how many spare read buffers remain from it.
+        # These requests replace the list, and use up the buffers.
+        dashboard.call(url, "GET", "overview")
         for name in DAEMONS:
             size = int.from_bytes((c.dir / f"{name}.heap").read_bytes(), sys.byteorder)
             check(size > 0 and c.is_alive(name), f"{name} reports no heap")
