@@ -29,7 +29,7 @@ def build(options, *targets):
     steps = [] if has_tests else [["-DCB_TESTS=ON", folder]]
     for words in *steps, ["--build", folder, "--target", *targets]:
         done = subprocess.run(["cmake", *words], capture_output=True, text=True, check=False)
-        testing.check(done.returncode == 0, f"cannot build {', '.join(targets)}; run scripts/test first:\n"
+        testing.check(done.returncode == 0, f"cannot build {', '.join(targets)}; see tests/bench/README.md:\n"
                                             f"{done.stdout[-2000:]}{done.stderr[-2000:]}")
 
 
