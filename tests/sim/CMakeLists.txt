@@ -79,7 +79,8 @@ cb_sim_test(seeds 3600 coolbeans-sim --first 1 ${sim_series} -q)
 if(NOT CB_SANITIZE)
   cb_sim_test(grid 600 coolbeans-sim --seed 1 -q --grid
     "3/@(down/x10/@(fresh/drain+puts|lagged/burst|missed/@(puts|tight+drain))/none|up/x10/missed/drain/stop)/new")
-  cb_add_test(sim_grid_long long 3600 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/grid.py $<TARGET_FILE:coolbeans-sim>)
+  # It needs up to 40 minutes of one core, and may get only half a core in the release check.
+  cb_add_test(sim_grid_long long 10800 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/grid.py $<TARGET_FILE:coolbeans-sim>)
 endif()
 cb_add_test(sim_seeds_long long 3600 coolbeans-sim --first 1 --count 1000 -q --json ${sim_json})
 cb_add_test(sim_counters long 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/counters.py ${sim_json})
