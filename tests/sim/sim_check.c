@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "history/history_check.h"
 #include "history/history_file.h"
@@ -14,14 +15,28 @@
 
 #define SNAPSHOTS_PER_MOMENT 16 /* they come often */
 
+struct vote {
+    uint64_t term, candidate;
+};
+
 struct sim_check {
     uint64_t *leader_of; /* by term: node id */
     size_t n_terms;
     uint64_t last_term;
+    struct vote votes[SIM_NODES_MAX + 1];
     struct {
-        uint64_t term, candidate;
-    } votes[SIM_NODES_MAX + 1];
+        struct vote seen, stored;
+    } before[SIM_NODES_MAX + 1]; /* the last of those votes */
 };
+
+/* A node may take back a vote for itself, if no Raft message has told of that term. */
+static bool is_withdrawal(const struct sim *s, raft_id voter, struct vote next)
+{
+    const struct vote last = s->check->votes[voter];
+    const struct vote stored = s->check->before[voter].stored;
+    return last.candidate == voter && s->nodes[voter].sent_term < last.term &&
+           next.term == stored.term && next.candidate == stored.candidate;
+}
 
 static void on_vote(void *ctx, raft_id voter, raft_term term, raft_id candidate)
 {
@@ -29,6 +44,11 @@ static void on_vote(void *ctx, raft_id voter, raft_term term, raft_id candidate)
     uint64_t *seen = &s->check->votes[voter].term;
     uint64_t *whom = &s->check->votes[voter].candidate;
     if (sim_resets_were_made(s)) {
+        return;
+    }
+    if (is_withdrawal(s, voter, (struct vote){term, candidate})) {
+        sim_excuse(s, SIM_EXCUSE_withdrawn_candidacy);
+        s->check->votes[voter] = s->check->before[voter].seen;
         return;
     }
     if (candidate == 0) {
@@ -47,6 +67,9 @@ static void on_vote(void *ctx, raft_id voter, raft_term term, raft_id candidate)
         sim_faults_voted(s, voter, candidate);
         sim_faults_halfway(&s->nodes[voter]);
     }
+    const struct fake_disk *disk = &s->nodes[voter].fake->disk;
+    s->check->before[voter].seen = s->check->votes[voter];
+    s->check->before[voter].stored = (struct vote){disk->term, disk->vote};
     *seen = term;
     *whom = candidate;
 }
@@ -112,10 +135,20 @@ static void say_sent(struct sim *s, uint64_t from, const struct raft_message *m)
     }
 }
 
+/* Returns 0 for a pre-vote, which names a term that nobody has entered, and for our own messages. */
+static uint64_t term_of(const struct raft_message *m)
+{
+    bool is_pre_vote = (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote) ||
+                       (m->type == RAFT_REQUEST_VOTE_RESULT && m->request_vote_result.pre_vote);
+    /* The term is at the same offset in all messages. */
+    return is_pre_vote || m->type > RAFT_TIMEOUT_NOW ? 0 : m->append_entries.term;
+}
+
 static void on_send(void *ctx, raft_id from, const struct raft_message *m)
 {
     struct sim *s = ctx;
     sim_note(s, from * 64 + m->server_id, m->type);
+    s->nodes[from].sent_term = cb_max(s->nodes[from].sent_term, term_of(m));
     if (m->type == RAFT_INSTALL_SNAPSHOT) {
         sim_faults_state_sent(s);
     } else if (m->type == RAFT_TIMEOUT_NOW) {

@@ -25,7 +25,7 @@ void replica_alone_check(struct replica *r)
     if (replica_alone_must_wait(r)) {
         raft_term term = raft_current_term(&r->raft) + 1;
         replica_vote_store_now(r, term);
-        replica_enter_term(r, term);
+        replica_enter_term(r, term, r->id);
         r->counters.g17_term_of_its_own++;
     }
     r->leads = raft_state(&r->raft) == RAFT_LEADER;

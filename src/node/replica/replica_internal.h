@@ -49,8 +49,7 @@ struct replica_peer {
     bool has_backlog; /* as replica_has_deferred */
     unsigned signals; /* as in replica_set_signals */
     /* replica_vote.c */
-    bool owes_vote;      /* this candidate waits for its reply */
-    uint64_t voted_term; /* of its last reply, if that was a vote for this member */
+    bool owes_vote; /* this candidate waits for its reply */
     /* replica_confirm.c */
     bool confirms;           /* it can be asked */
     uint64_t confirmed_term; /* what it answered last, in that term */
@@ -121,9 +120,11 @@ struct replica_vote {
     struct raft_request_vote request; /* the last one of this member as a candidate */
     uint64_t wait_until_ms;           /* for the replies to it */
     unsigned doublings;               /* of that wait, since a leader was last known */
-    uint64_t led_term;                /* the last term with a known leader, or that at the start */
-    uint64_t began_ms;                /* of the last write */
-    uint64_t retry_ms;                /* 0 until this member's election has failed */
+    uint64_t series_ms;               /* spent on the finished writes of the recent elections */
+    uint64_t ended_ms;                /* of awake_ms: when the last of them finished */
+    bool has_asked_early;             /* for votes, during this write */
+    uint64_t
+        led_until_ms; /* a leader of the stored term has spoken during it, and counts so long */
 };
 
 /* A snapshot that is being taken or installed; libraft has at most one at a time. */
@@ -186,7 +187,7 @@ struct replica {
     /* replica_disk.c */
     struct log_disk *disk;
     struct log *log;
-    struct log_vote vote; /* as it is on disk */
+    struct log_vote vote; /* as it is on disk, except for a write in progress */
     struct replica_vote voting;
     struct replica_sizes sizes;      /* replica_threshold.c */
     struct cb_list writes;           /* struct replica_write, in the order of libraft's calls */
@@ -269,8 +270,8 @@ void replica_expire_election_timer(struct replica *r);
 void replica_restart_election_timer(struct replica *r);
 /* Makes the next election of this candidate begin with a pre-vote. */
 void replica_return_to_pre_vote(struct replica *r);
-/* Enters `term` with a vote for this member. The caller has stored both. */
-void replica_enter_term(struct replica *r, uint64_t term);
+/* Sets libraft's term and vote. The caller stores both. */
+void replica_enter_term(struct replica *r, uint64_t term, uint64_t vote);
 /* Withdraws r->change, which raft_assign leaves behind when it fails. */
 void replica_withdraw_change(struct replica *r);
 /* Passes `m` to libraft while `c` stands in for its configuration. `m` must not change that. */
@@ -342,7 +343,9 @@ int replica_io_set_term(struct raft_io *io, raft_term term);
 int replica_io_set_vote(struct raft_io *io, raft_id id);
 /* Stores a vote for this member in `term`, and blocks until it is on disk. */
 void replica_vote_store_now(struct replica *r, uint64_t term);
-/* Returns false if the message must wait for the disk. A copy is then sent later. */
+/* Returns the term, without a candidacy that may still be withdrawn. So it never falls. */
+uint64_t replica_vote_visible_term(struct replica *r);
+/* Returns false if the message must wait for the disk. During a write, a copy is sent later. */
 CB_MUST_USE bool replica_vote_may_send(struct replica *r, const struct raft_message *m);
 /* Returns false if the message must be dropped, because a term is not on disk yet. */
 CB_MUST_USE bool replica_vote_may_recv(struct replica *r, const struct raft_message *m);

@@ -130,10 +130,10 @@ void replica_return_to_pre_vote(struct replica *r)
     r->raft.candidate_state.disrupt_leader = false;
 }
 
-void replica_enter_term(struct replica *r, uint64_t term)
+void replica_enter_term(struct replica *r, uint64_t term, uint64_t vote)
 {
     r->raft.current_term = term;
-    r->raft.voted_for = r->id;
+    r->raft.voted_for = vote;
 }
 
 void replica_withdraw_change(struct replica *r)

@@ -1,14 +1,13 @@
 /* The term and the vote on disk, and elections among members whose disks are slow.
  *
  * A worker thread stores both with one write. Until it has finished, the member sends no Raft
- * message and takes no entry of the new term, so nothing depends on what a crash could erase
- * (Raft paper, figure 2).
+ * reply, counts no vote and takes no entry of the new term, so nothing depends on what a crash
+ * could erase (Raft paper, figure 2).
  *
  * The election timeout is meant for the network, and one write can take several times as long. So
  * it does not run while this member stores a vote, or while a voter probably does (ADR 38). */
 #include <errno.h>
 
-#include "common/base/cb_math.h"
 #include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
 #include "node/replica/replica_internal.h"
@@ -16,8 +15,10 @@
 #define FULL_RETRY_MS 500
 /* Limits the doublings of the wait for a vote, which serve disks that count as stalled. */
 #define DOUBLINGS_MAX 3
-/* Rivals have usually separated by then, and a pause would only cost time. */
-#define TERMS_WITHOUT_PAUSE 2
+/* A candidate asks early once its writes in a series of elections have taken this long. */
+#define ASKS_EARLY_MS (2 * CB_DISK_STALLED_MS)
+/* A series of elections ends after this time without a write. */
+#define SERIES_GAP_MS 30000
 
 /* ---- storing ---- */
 
@@ -64,6 +65,8 @@ static void finish_write(struct replica *r)
     size_t n;
     const struct raft_message *held = held_messages(v, &n);
     v->is_writing = false;
+    v->series_ms += r->awake_ms - v->write.since_ms;
+    v->ended_ms = r->awake_ms;
     replica_disk_end(&v->write);
     if (raft_state(&r->raft) != RAFT_LEADER) {
         replica_restart_election_timer(r);
@@ -81,6 +84,37 @@ static bool is_stored(struct replica *r)
     return r->vote.term == raft_current_term(&r->raft) && r->vote.vote == raft_voted_for(&r->raft);
 }
 
+/* Returns true while this member stores its vote for itself, and has told nobody of that term. */
+static bool is_silent_candidate(struct replica *r)
+{
+    const struct replica_vote *v = &r->voting;
+    return v->is_writing && raft_state(&r->raft) == RAFT_CANDIDATE && !v->request.pre_vote &&
+           !v->has_asked_early;
+}
+
+/* The others have elected a leader during the write, and the request for votes would depose it. */
+static bool is_too_late(struct replica *r)
+{
+    const struct replica_vote *v = &r->voting;
+    return is_silent_candidate(r) && !v->request.disrupt_leader &&
+           replica_now_ms(r) < v->led_until_ms;
+}
+
+/* Returns to the previous term and vote. To the others, that equals a write that a crash has
+ * erased. The leader's next heartbeat makes this member a follower. */
+static void withdraw(struct replica *r)
+{
+    struct replica_vote *v = &r->voting;
+    CB_ASSERT(v->written.term == r->vote.term + 1 && v->written.vote == r->id);
+    CB_ASSERT(v->written.term == raft_current_term(&r->raft));
+    replica_enter_term(r, r->vote.term, r->vote.vote);
+    replica_return_to_pre_vote(r);
+    v->request.pre_vote = true;
+    cb_buf_clear(&v->held);
+    r->counters.candidacies_withdrawn++;
+    begin_write(r);
+}
+
 static void on_written(void *arg)
 {
     struct replica *r = arg;
@@ -94,6 +128,10 @@ static void on_written(void *arg)
     }
     if (v->error != 0) {
         die(r, v->written.term, v->error);
+    }
+    if (is_too_late(r)) {
+        withdraw(r);
+        return;
     }
     r->vote = v->written;
     if (is_stored(r)) {
@@ -113,8 +151,9 @@ static void store(struct replica *r)
     if (!v->is_writing && !is_stored(r)) {
         v->is_writing = true;
         v->written = r->vote;
-        v->began_ms = replica_now_ms(r);
-        v->retry_ms = 0;
+        v->has_asked_early = false;
+        v->led_until_ms = 0;
+        v->series_ms = r->awake_ms - v->ended_ms < SERIES_GAP_MS ? v->series_ms : 0;
         replica_disk_begin(r, &v->write);
         begin_write(r);
     }
@@ -144,6 +183,11 @@ void replica_vote_store_now(struct replica *r, uint64_t term)
     }
 }
 
+uint64_t replica_vote_visible_term(struct replica *r)
+{
+    return is_silent_candidate(r) ? r->vote.term : raft_current_term(&r->raft);
+}
+
 /* ---- messages ---- */
 
 /* Keeps only the newest message of each type for each member, because the disk may hang. */
@@ -160,6 +204,15 @@ static void hold(struct replica_vote *v, const struct raft_message *m)
     cb_buf_append(&v->held, m, sizeof(*m));
 }
 
+/* Voters begin their writes only when they are asked. On very slow disks, a rival then has time to
+ * start the next term in every election. A request during the candidate's own write leaves it none.
+ * That is a last resort, because the voters write in vain if the candidate's disk hangs. */
+static bool may_ask_early(const struct replica_vote *v, const struct raft_message *m)
+{
+    return m->type == RAFT_REQUEST_VOTE && !m->request_vote.disrupt_leader &&
+           v->series_ms >= ASKS_EARLY_MS;
+}
+
 bool replica_vote_may_send(struct replica *r, const struct raft_message *m)
 {
     struct replica_vote *v = &r->voting;
@@ -170,58 +223,34 @@ bool replica_vote_may_send(struct replica *r, const struct raft_message *m)
             m->request_vote.disrupt_leader || (p->owes_vote && !m->request_vote.pre_vote);
         v->request = m->request_vote;
     }
-    if (v->is_writing) {
-        CB_ASSERT(m->type != RAFT_APPEND_ENTRIES); /* its entries would not outlive this call */
-        hold(v, m);
+    if (!v->is_writing) {
+        return true;
     }
-    return !v->is_writing;
-}
-
-/* Counts the current one too. */
-static uint64_t leaderless_terms(struct replica *r)
-{
-    return raft_current_term(&r->raft) - r->voting.led_term;
-}
-
-/* A voter's timer expires while its candidate still waits for a slower voter. With that candidate's
- * pre-vote, it could start the next term just before the election is won. In the first term it may,
- * because the slower voter's disk may hang. A hung member grants no further pre-vote. */
-static bool is_impatient_voter(struct replica *r, const struct raft_message *m)
-{
-    return m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote &&
-           raft_state(&r->raft) == RAFT_CANDIDATE && !r->voting.request.pre_vote &&
-           r->voting.retry_ms == 0 && leaderless_terms(r) > 1 &&
-           replica_is_member(r, m->server_id) &&
-           replica_peer_of(r, m->server_id)->voted_term == raft_current_term(&r->raft);
-}
-
-static void
-note_reply(struct replica *r, struct replica_peer *p, const struct raft_request_vote_result *result)
-{
-    const struct replica_vote *v = &r->voting;
-    if (result->pre_vote) {
-        /* The first one starts this member's write, and the later ones arrive during it. */
-        p->owes_vote = result->vote_granted;
-    } else if (v->request.pre_vote || result->term < raft_current_term(&r->raft)) {
-        /* This voter was too slow for the last election, and its write made it miss the pre-vote.
-         * Unless the next election waits for it, that repeats in every term. */
-        p->owes_vote = true;
-    } else if (!v->is_writing) {
-        p->owes_vote = false;
-        p->voted_term = result->vote_granted ? result->term : 0;
+    CB_ASSERT(m->type != RAFT_APPEND_ENTRIES); /* its entries would not outlive this call */
+    hold(v, m);
+    if (!may_ask_early(v, m)) {
+        return false;
     }
+    v->has_asked_early = true;
+    r->counters.votes_asked_early++;
+    return true;
 }
 
 bool replica_vote_may_recv(struct replica *r, const struct raft_message *m)
 {
-    const struct replica_vote *v = &r->voting;
-    if (m->type == RAFT_REQUEST_VOTE_RESULT) {
-        note_reply(r, replica_peer_of(r, m->server_id), &m->request_vote_result);
+    struct replica_vote *v = &r->voting;
+    const struct raft_request_vote_result *result = &m->request_vote_result;
+    if (m->type == RAFT_APPEND_ENTRIES && m->append_entries.term == r->vote.term) {
+        v->led_until_ms = replica_now_ms(r) + r->config.election_ms / 2;
+    }
+    /* The first pre-vote starts this member's write, and the later ones arrive during it. */
+    if (m->type == RAFT_REQUEST_VOTE_RESULT && (result->pre_vote || !v->is_writing)) {
+        replica_peer_of(r, m->server_id)->owes_vote = result->pre_vote && result->vote_granted;
     }
     /* A pre-vote would start another election, and the others could make this member the leader. */
     bool starts_term = m->type == RAFT_REQUEST_VOTE_RESULT || m->type == RAFT_TIMEOUT_NOW ||
                        (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote);
-    return !(starts_term && v->is_writing) && !is_impatient_voter(r, m) &&
+    return !(starts_term && v->is_writing) &&
            !(m->type == RAFT_TIMEOUT_NOW && m->timeout_now.term > r->vote.term) &&
            !(m->type == RAFT_INSTALL_SNAPSHOT && m->install_snapshot.term > r->vote.term);
 }
@@ -244,25 +273,11 @@ static bool ask_again(struct replica *r)
     return has_asked;
 }
 
-/* Rivals fail when the same voter replies, and would then split the votes again. libraft's random
- * timeout is too short to separate elections that take several syncs. */
-static uint64_t random_pause_ms(struct replica *r)
-{
-    if (leaderless_terms(r) <= TERMS_WITHOUT_PAUSE) {
-        return 0;
-    }
-    uint64_t took_ms = cb_min(replica_now_ms(r) - r->voting.began_ms, CB_DISK_STALLED_MS);
-    return (uint64_t)r->io.random(r->raft_io, 0, (int)took_ms + 1);
-}
-
 bool replica_vote_may_tick(struct replica *r)
 {
     struct replica_vote *v = &r->voting;
     uint64_t now_ms = replica_now_ms(r);
-    if (replica_leader(r) != 0 || v->led_term == 0) {
-        v->led_term = raft_current_term(&r->raft);
-        v->doublings = 0;
-    }
+    v->doublings = replica_leader(r) != 0 ? 0 : v->doublings;
     if (v->is_writing) {
         return false;
     }
@@ -270,15 +285,9 @@ bool replica_vote_may_tick(struct replica *r)
         now_ms < raft_timeout(&r->raft)) {
         return true;
     }
-    if (v->retry_ms == 0) {
-        if (now_ms >= v->wait_until_ms) {
-            v->doublings += v->doublings < DOUBLINGS_MAX;
-        } else if (ask_again(r)) {
-            return false;
-        }
-        v->retry_ms = now_ms + random_pause_ms(r);
-    }
-    if (now_ms < v->retry_ms) {
+    if (now_ms >= v->wait_until_ms) {
+        v->doublings += v->doublings < DOUBLINGS_MAX;
+    } else if (ask_again(r)) {
         return false;
     }
     /* libraft would enter the next term at once. Two candidates would then both be writing when

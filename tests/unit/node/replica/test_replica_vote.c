@@ -1,5 +1,5 @@
-/* Members with slow disks elect a leader and keep it, and no message reveals a term or a vote that
- * a crash could still erase. */
+/* Members with slow disks elect a leader and keep it, and nobody relies on a term or a vote that a
+ * crash could still erase. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,8 +18,8 @@ static void check_is_stored(void *ctx, raft_id from, const struct raft_message *
 {
     (void)ctx;
     const struct fake_disk *disk = &c.m[from - 1].node->disk;
-    if (m->type == RAFT_REQUEST_VOTE && !m->request_vote.pre_vote) {
-        assert_int_equal(disk->term, m->request_vote.term);
+    if (m->type == RAFT_APPEND_ENTRIES) {
+        assert_int_equal(disk->term, m->append_entries.term);
         assert_int_equal(disk->vote, from);
     } else if (m->type == RAFT_REQUEST_VOTE_RESULT && !m->request_vote_result.pre_vote &&
                m->request_vote_result.vote_granted) {
@@ -114,6 +114,7 @@ static void start_five(uint64_t seed, unsigned min_ms, unsigned max_ms)
 {
     cb_rng_init(&rng, seed);
     cluster_init_with(&c, seed, 5);
+    fake_world_on_send(c.world, check_is_stored, nullptr);
     leader = cluster_elect(&c);
     cluster_run_until(&c, 20000, cluster_converged);
     for (struct member *m = c.m; m < c.m + c.count; m++) {
@@ -134,30 +135,80 @@ static bool keeps_a_leader_for(uint64_t ms)
     return before != nullptr && any_leader(&c) == before && before->view.term == term;
 }
 
-/* Returns how long it took until a leader had stayed for 5 s. */
-static uint64_t settle_within(uint64_t ms)
+/* Runs until a leader has stayed for 5 s. */
+static void settle_within(uint64_t ms)
 {
     uint64_t began_ms = fake_now_ms(c.world);
     while (!keeps_a_leader_for(5000)) {
         assert_true(fake_now_ms(c.world) < began_ms + ms);
     }
-    return fake_now_ms(c.world) - began_ms;
 }
 
-/* A candidate needs two voters here. The first can depose it while the second still writes. */
-static void five_slow_members_depose_at_most_one_leader(void **state)
+/* A candidate needs two voters here. The first can stand itself while the second still writes. */
+static void five_slow_members_keep_their_first_leader(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 10 * (uint64_t)SEEDS; seed++) {
         start_five(seed, 1000, 2500);
         member_crash(leader);
         cluster_run_until(&c, 60000, has_any_leader);
-        if (!keeps_a_leader_for(2500)) {
-            cluster_run_until(&c, 60000, has_any_leader);
-        }
         assert_true(keeps_a_leader_for(10000));
         cluster_fini(&c);
     }
+}
+
+/* `one` wins a pre-vote although the leader is alive, and needs 2.5 s to store its vote. */
+static void stand_beside_the_leader(void)
+{
+    start(1);
+    one->node->disk_ms = 2500;
+    for (struct member *m = one; m != leader; m = cluster_other(&c, m)) {
+        fake_node_enter(m->node);
+        replica_link_ended(m->r, leader->node->id);
+        fake_node_leave(m->node);
+    }
+    leader->node->cut_to[one->node->id] = leader->node->cut_to[other->node->id] = true;
+    fake_node_enter(one->node);
+    replica_member_gone(one->r, leader->node->id);
+    fake_node_leave(one->node);
+    fake_world_run(c.world, 300);
+    assert_int_equal(one->view.role, REPLICA_CANDIDATE);
+    leader->node->cut_to[one->node->id] = leader->node->cut_to[other->node->id] = false;
+}
+
+static void a_candidate_withdraws_for_a_leader_that_it_hears_during_its_write(void **state)
+{
+    (void)state;
+    stand_beside_the_leader();
+    assert_int_equal(one->view.term, leader->view.term);
+    assert_true(keeps_a_leader_for(10000));
+    assert_int_equal(member_counters(one).candidacies_withdrawn, 1);
+    member_crash(one);
+    assert_int_equal(member_boot(one), REPLICA_STARTED);
+    assert_true(keeps_a_leader_for(10000));
+    member_crash(other);
+    cluster_write(&c, leader, 1);
+    cluster_fini(&c);
+}
+
+static void a_candidate_stays_if_that_leader_is_lost_again(void **state)
+{
+    (void)state;
+    stand_beside_the_leader();
+    fake_world_run(c.world, 1000);
+    member_crash(leader);
+    cluster_run_until(&c, 1500, has_new_leader);
+    cluster_fini(&c);
+}
+
+static void a_candidate_whose_disk_hangs_costs_the_others_no_write(void **state)
+{
+    (void)state;
+    stand_beside_the_leader();
+    one->node->files.is_stalled = true;
+    assert_true(keeps_a_leader_for(10000));
+    assert_int_equal(other->node->disk.term, one->node->disk.term);
+    cluster_fini(&c);
 }
 
 /* Only the candidate's own voter can win here, so the candidate must let it try. */
@@ -175,61 +226,63 @@ static void a_hung_voter_and_a_cut_link_cost_only_one_more_election(void **state
     }
 }
 
-struct elections {
-    uint64_t first_term;                 /* after the leader's loss */
-    uint64_t term_of[HARNESS_SLOTS + 1]; /* by id; 0: it has begun a pre-vote since */
-    uint64_t voted_in[HARNESS_SLOTS + 1][HARNESS_SLOTS + 1]; /* by candidate and voter */
-    unsigned released_voters;
-};
-
-static void count_released_voters(void *ctx, raft_id from, const struct raft_message *m)
+static struct member *await_candidate(uint64_t term)
 {
-    struct elections *e = ctx;
-    const struct raft_request_vote_result *result = &m->request_vote_result;
-    if (m->type == RAFT_REQUEST_VOTE) {
-        e->term_of[from] = m->request_vote.pre_vote ? 0 : m->request_vote.term;
-    } else if (m->type == RAFT_REQUEST_VOTE_RESULT && result->vote_granted) {
-        uint64_t term = e->term_of[from];
-        if (!result->pre_vote) {
-            e->voted_in[m->server_id][from] = result->term;
-        } else if (term > e->first_term && e->voted_in[from][m->server_id] == term) {
-            e->released_voters += c.m[from - 1].view.role == REPLICA_CANDIDATE;
+    for (;;) {
+        for (struct member *m = c.m; m < c.m + c.count; m++) {
+            if (m->node->disk.term == term && m->node->disk.vote == m->node->id) {
+                return m;
+            }
         }
+        assert_true(fake_world_step(c.world));
     }
 }
 
-/* The faster of two rivals gets every vote, but never receives the deciding one. A failed candidate
- * then pauses, and must let its voters try meanwhile. */
+/* The same, but both faults begin with the second election. */
+static void a_repeated_election_does_not_wait_for_a_hung_voter(void **state)
+{
+    (void)state;
+    start_five(1, 1, 2);
+    uint64_t term = leader->view.term;
+    member_crash(leader);
+    struct member *first = await_candidate(term + 1);
+    fake_world_run(c.world, 1);
+    member_crash(first);
+    struct member *second = await_candidate(term + 2);
+    assert_int_equal(member_boot(first), REPLICA_STARTED);
+    struct member *hung = c.m;
+    while (hung == leader || hung == first || hung == second) {
+        hung++;
+    }
+    hung->node->files.is_stalled = true;
+    first->node->cut_to[second->node->id] = second->node->cut_to[first->node->id] = true;
+    cluster_run_until(&c, 2000, has_any_leader);
+    cluster_fini(&c);
+}
+
+/* The faster of two rivals gets every vote, but never receives the deciding one. */
 static void rivals_do_not_split_the_votes_in_every_term(void **state)
 {
     (void)state;
-    unsigned released_voters = 0;
     for (uint64_t seed = 1; seed <= 25 * (uint64_t)SEEDS; seed++) {
         start_five(seed, 1000, 2500);
-        struct elections elections = {.first_term = leader->view.term + 1};
-        fake_world_on_send(c.world, count_released_voters, &elections);
         nth_follower(1)->cut_to[nth_follower(3)->id] = true;
         member_crash(leader);
         settle_within(60000);
         cluster_fini(&c);
-        released_voters += elections.released_voters;
     }
-    assert_true(released_voters > 0);
 }
 
-/* The slowest voter can be writing during each pre-vote, and so never show that it is there. */
+/* Such disks need the requests that a candidate sends during its own write. */
 static void five_stalled_members_elect_a_leader(void **state)
 {
     (void)state;
-    enum { RUNS = 25 * SEEDS };
-    uint64_t total_ms = 0;
-    for (uint64_t seed = 1; seed <= RUNS; seed++) {
+    for (uint64_t seed = 1; seed <= 25 * (uint64_t)SEEDS; seed++) {
         start_five(seed, 1, 7000);
         member_crash(leader);
-        total_ms += settle_within(180000);
+        settle_within(60000);
         cluster_fini(&c);
     }
-    assert_in_range(total_ms / RUNS, 0, 25000);
 }
 
 static void five_slow_members_settle_after_a_crash_during_the_election(void **state)
@@ -290,8 +343,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slow_disks_elect_a_leader_and_keep_it),
         cmocka_unit_test(three_slow_members_elect_a_leader),
-        cmocka_unit_test(five_slow_members_depose_at_most_one_leader),
+        cmocka_unit_test(five_slow_members_keep_their_first_leader),
+        cmocka_unit_test(a_candidate_withdraws_for_a_leader_that_it_hears_during_its_write),
+        cmocka_unit_test(a_candidate_stays_if_that_leader_is_lost_again),
+        cmocka_unit_test(a_candidate_whose_disk_hangs_costs_the_others_no_write),
         cmocka_unit_test(a_hung_voter_and_a_cut_link_cost_only_one_more_election),
+        cmocka_unit_test(a_repeated_election_does_not_wait_for_a_hung_voter),
         cmocka_unit_test(rivals_do_not_split_the_votes_in_every_term),
         cmocka_unit_test(five_stalled_members_elect_a_leader),
         cmocka_unit_test(five_slow_members_settle_after_a_crash_during_the_election),
