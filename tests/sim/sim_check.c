@@ -29,12 +29,14 @@ struct sim_check {
     } before[SIM_NODES_MAX + 1]; /* the last of those votes */
 };
 
-/* A node may take back a vote for itself, if no Raft message has told of that term. */
+/* A node may take back a vote for itself that it has stored since its start, unless it has sent a
+ * Raft message in that term. */
 static bool is_withdrawal(const struct sim *s, raft_id voter, struct vote next)
 {
     const struct vote last = s->check->votes[voter];
     const struct vote stored = s->check->before[voter].stored;
-    return last.candidate == voter && s->nodes[voter].sent_term < last.term &&
+    const struct sim_node *n = &s->nodes[voter];
+    return last.candidate == voter && n->voted_term == last.term && n->sent_term < last.term &&
            next.term == stored.term && next.candidate == stored.candidate;
 }
 
@@ -49,6 +51,7 @@ static void on_vote(void *ctx, raft_id voter, raft_term term, raft_id candidate)
     if (is_withdrawal(s, voter, (struct vote){term, candidate})) {
         sim_excuse(s, SIM_EXCUSE_withdrawn_candidacy);
         s->check->votes[voter] = s->check->before[voter].seen;
+        s->nodes[voter].voted_term = 0;
         return;
     }
     if (candidate == 0) {
@@ -70,6 +73,7 @@ static void on_vote(void *ctx, raft_id voter, raft_term term, raft_id candidate)
     const struct fake_disk *disk = &s->nodes[voter].fake->disk;
     s->check->before[voter].seen = s->check->votes[voter];
     s->check->before[voter].stored = (struct vote){disk->term, disk->vote};
+    s->nodes[voter].voted_term = term;
     *seen = term;
     *whom = candidate;
 }
@@ -135,7 +139,7 @@ static void say_sent(struct sim *s, uint64_t from, const struct raft_message *m)
     }
 }
 
-/* Returns 0 for a pre-vote, which names a term that nobody has entered, and for our own messages. */
+/* Returns 0 for our own messages, and for pre-votes, which can name a term that nobody has entered. */
 static uint64_t term_of(const struct raft_message *m)
 {
     bool is_pre_vote = (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote) ||
@@ -302,6 +306,7 @@ void sim_check_node(struct sim_node *n)
     }
     if (v->role == REPLICA_LEADER) {
         s->counters.elections++;
+        n->voted_term = 0; /* it has used its vote, even if it is alone and sends nothing */
         s->counters.elections_while_deferring += replica_has_deferred(n->replica);
         sim_trace(s, "n%u leads term %" PRIu64, (unsigned)n->id, v->term);
         note_leader(s, v->term, n->id);

@@ -244,8 +244,8 @@ static bool is_unreachable(const struct health_table *t)
            (replying > 0 && failing == replying);
 }
 
-/* That write may have been slow because all disks paused. Another one is worth its time only if it
- * would end before the leader hands over anyway. */
+/* Returns true if the member is idle, but its last write was slow, as after a pause of all disks.
+ * Another write is worth its time only if it would end before the leader hands over anyway. */
 static bool has_doubtful_write(const struct handover *h,
                                const struct health_table *t,
                                const struct health_row *row)

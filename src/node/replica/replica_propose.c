@@ -115,13 +115,15 @@ replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
 void replica_measure_followers(struct replica *r)
 {
     CB_ASSERT(r->started && r->depth == 0);
-    if (raft_state(&r->raft) != RAFT_LEADER || replica_is_disputed(r) || !replica_has_room(r)) {
+    if (raft_state(&r->raft) != RAFT_LEADER || replica_is_disputed(r) || !replica_has_room(r) ||
+        raft_last_index(&r->raft) < r->applied.index) {
         return;
     }
     struct request *q = cb_calloc(1, sizeof *q);
     replica_enter(r);
     int rv = raft_barrier(&r->raft, &q->barrier, NULL);
     if (rv == 0) {
+        CB_ASSERT(raft_last_applied(&r->raft) < q->barrier.index);
         r->measured_index = q->barrier.index;
         r->counters.followers_measured++;
         cb_list_push_back(&r->requests, &q->link);

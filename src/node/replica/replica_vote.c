@@ -15,10 +15,8 @@
 #define FULL_RETRY_MS 500
 /* Limits the doublings of the wait for a vote, which serve disks that count as stalled. */
 #define DOUBLINGS_MAX 3
-/* A candidate asks early once its writes in a series of elections have taken this long. */
+/* A candidate requests votes early once it has written for this long without a leader. */
 #define ASKS_EARLY_MS (2 * CB_DISK_STALLED_MS)
-/* A series of elections ends after this time without a write. */
-#define SERIES_GAP_MS 30000
 
 /* ---- storing ---- */
 
@@ -65,8 +63,7 @@ static void finish_write(struct replica *r)
     size_t n;
     const struct raft_message *held = held_messages(v, &n);
     v->is_writing = false;
-    v->series_ms += r->awake_ms - v->write.since_ms;
-    v->ended_ms = r->awake_ms;
+    v->writing_ms += r->awake_ms - v->write.since_ms;
     replica_disk_end(&v->write);
     if (raft_state(&r->raft) != RAFT_LEADER) {
         replica_restart_election_timer(r);
@@ -84,7 +81,7 @@ static bool is_stored(struct replica *r)
     return r->vote.term == raft_current_term(&r->raft) && r->vote.vote == raft_voted_for(&r->raft);
 }
 
-/* Returns true while this member stores its vote for itself, and has told nobody of that term. */
+/* Returns true while this member stores its vote for itself, and has not requested the others'. */
 static bool is_silent_candidate(struct replica *r)
 {
     const struct replica_vote *v = &r->voting;
@@ -92,11 +89,12 @@ static bool is_silent_candidate(struct replica *r)
            !v->has_asked_early;
 }
 
-/* The others have elected a leader during the write, and the request for votes would depose it. */
+/* Returns true if a new leader has appeared during the write, which a request would depose. One that
+ * was known before has been silent once, and may be again. */
 static bool is_too_late(struct replica *r)
 {
     const struct replica_vote *v = &r->voting;
-    return is_silent_candidate(r) && !v->request.disrupt_leader &&
+    return is_silent_candidate(r) && !v->request.disrupt_leader && r->heard_term != r->vote.term &&
            replica_now_ms(r) < v->led_until_ms;
 }
 
@@ -153,7 +151,6 @@ static void store(struct replica *r)
         v->written = r->vote;
         v->has_asked_early = false;
         v->led_until_ms = 0;
-        v->series_ms = r->awake_ms - v->ended_ms < SERIES_GAP_MS ? v->series_ms : 0;
         replica_disk_begin(r, &v->write);
         begin_write(r);
     }
@@ -205,12 +202,12 @@ static void hold(struct replica_vote *v, const struct raft_message *m)
 }
 
 /* Voters begin their writes only when they are asked. On very slow disks, a rival then has time to
- * start the next term in every election. A request during the candidate's own write leaves it none.
+ * start the next term in every election. A request during the candidate's own write prevents that.
  * That is a last resort, because the voters write in vain if the candidate's disk hangs. */
 static bool may_ask_early(const struct replica_vote *v, const struct raft_message *m)
 {
     return m->type == RAFT_REQUEST_VOTE && !m->request_vote.disrupt_leader &&
-           v->series_ms >= ASKS_EARLY_MS;
+           v->writing_ms >= ASKS_EARLY_MS;
 }
 
 bool replica_vote_may_send(struct replica *r, const struct raft_message *m)
@@ -277,7 +274,10 @@ bool replica_vote_may_tick(struct replica *r)
 {
     struct replica_vote *v = &r->voting;
     uint64_t now_ms = replica_now_ms(r);
-    v->doublings = replica_leader(r) != 0 ? 0 : v->doublings;
+    if (replica_leader(r) != 0) {
+        v->doublings = 0;
+        v->writing_ms = 0;
+    }
     if (v->is_writing) {
         return false;
     }

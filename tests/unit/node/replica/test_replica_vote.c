@@ -157,29 +157,50 @@ static void five_slow_members_keep_their_first_leader(void **state)
     }
 }
 
-/* `one` wins a pre-vote although the leader is alive, and needs 2.5 s to store its vote. */
-static void stand_beside_the_leader(void)
+/* Makes `other` grant each pre-vote, as if it had just lost the leader. */
+static void grant_pre_votes(void *ctx, raft_id from, const struct raft_message *m)
 {
-    start(1);
-    one->node->disk_ms = 2500;
-    for (struct member *m = one; m != leader; m = cluster_other(&c, m)) {
-        fake_node_enter(m->node);
-        replica_link_ended(m->r, leader->node->id);
-        fake_node_leave(m->node);
+    check_is_stored(ctx, from, m);
+    if (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote) {
+        replica_link_ended(other->r, leader->node->id);
     }
-    leader->node->cut_to[one->node->id] = leader->node->cut_to[other->node->id] = true;
-    fake_node_enter(one->node);
-    replica_member_gone(one->r, leader->node->id);
-    fake_node_leave(one->node);
-    fake_world_run(c.world, 300);
-    assert_int_equal(one->view.role, REPLICA_CANDIDATE);
-    leader->node->cut_to[one->node->id] = leader->node->cut_to[other->node->id] = false;
 }
 
-static void a_candidate_withdraws_for_a_leader_that_it_hears_during_its_write(void **state)
+static bool is_one_a_candidate(struct cluster *cluster)
+{
+    (void)cluster;
+    return one->view.role == REPLICA_CANDIDATE;
+}
+
+/* `one` wins a pre-vote although the leader is alive, and needs 2.5 s to store its vote. */
+static void stand_beside_the_leader(bool knows_leader)
+{
+    start(1);
+    leader->node->cut_to[one->node->id] = true;
+    if (!knows_leader) {
+        member_crash(one);
+        assert_int_equal(member_boot(one), REPLICA_STARTED);
+    }
+    one->node->disk_ms = 2500;
+    fake_world_on_send(c.world, grant_pre_votes, nullptr);
+    cluster_run_until(&c, 2000, is_one_a_candidate);
+    fake_world_run(c.world, 300);
+    fake_world_on_send(c.world, check_is_stored, nullptr);
+    leader->node->cut_to[one->node->id] = false;
+}
+
+static void a_candidate_deposes_a_leader_that_had_fallen_silent(void **state)
 {
     (void)state;
-    stand_beside_the_leader();
+    stand_beside_the_leader(true);
+    assert_false(keeps_a_leader_for(3000));
+    cluster_fini(&c);
+}
+
+static void a_candidate_withdraws_for_a_new_leader(void **state)
+{
+    (void)state;
+    stand_beside_the_leader(false);
     assert_int_equal(one->view.term, leader->view.term);
     assert_true(keeps_a_leader_for(10000));
     assert_int_equal(member_counters(one).candidacies_withdrawn, 1);
@@ -194,17 +215,41 @@ static void a_candidate_withdraws_for_a_leader_that_it_hears_during_its_write(vo
 static void a_candidate_stays_if_that_leader_is_lost_again(void **state)
 {
     (void)state;
-    stand_beside_the_leader();
+    stand_beside_the_leader(false);
     fake_world_run(c.world, 1000);
     member_crash(leader);
     cluster_run_until(&c, 1500, has_new_leader);
     cluster_fini(&c);
 }
 
+/* Each transfer makes `one` write for 2.5 s, but has a leader afterwards. */
+static void successful_elections_do_not_make_a_member_ask_early(void **state)
+{
+    (void)state;
+    start(1);
+    one->node->disk_ms = 2500;
+    for (int i = 0; i < 4; i++) {
+        struct member *from = i % 2 == 0 ? leader : other;
+        fake_node_enter(from->node);
+        assert_true(replica_transfer(from->r, (from == leader ? other : leader)->node->id));
+        fake_node_leave(from->node);
+        fake_world_run(c.world, 10000);
+    }
+    member_crash(leader);
+    fake_node_enter(one->node);
+    replica_member_gone(one->r, leader->node->id);
+    fake_node_leave(one->node);
+    replica_link_ended(other->r, leader->node->id);
+    cluster_run_until(&c, 5000, has_new_leader);
+    assert_int_equal(one->view.role, REPLICA_LEADER);
+    assert_int_equal(member_counters(one).votes_asked_early, 0);
+    cluster_fini(&c);
+}
+
 static void a_candidate_whose_disk_hangs_costs_the_others_no_write(void **state)
 {
     (void)state;
-    stand_beside_the_leader();
+    stand_beside_the_leader(false);
     one->node->files.is_stalled = true;
     assert_true(keeps_a_leader_for(10000));
     assert_int_equal(other->node->disk.term, one->node->disk.term);
@@ -344,7 +389,9 @@ int main(void)
         cmocka_unit_test(slow_disks_elect_a_leader_and_keep_it),
         cmocka_unit_test(three_slow_members_elect_a_leader),
         cmocka_unit_test(five_slow_members_keep_their_first_leader),
-        cmocka_unit_test(a_candidate_withdraws_for_a_leader_that_it_hears_during_its_write),
+        cmocka_unit_test(a_candidate_withdraws_for_a_new_leader),
+        cmocka_unit_test(a_candidate_deposes_a_leader_that_had_fallen_silent),
+        cmocka_unit_test(successful_elections_do_not_make_a_member_ask_early),
         cmocka_unit_test(a_candidate_stays_if_that_leader_is_lost_again),
         cmocka_unit_test(a_candidate_whose_disk_hangs_costs_the_others_no_write),
         cmocka_unit_test(a_hung_voter_and_a_cut_link_cost_only_one_more_election),
