@@ -84,16 +84,17 @@ static void choose(void *data, const struct wire_job_row *job)
     const struct ctl_selection *s = l->selection;
     struct ctl_action *a = l->action;
     const struct jobs_action *action = jobs_action_of(a->op);
-    /* A team cannot bury a dead letter that has left its namespace. */
     bool has_left = ctl_queue_may_have_left(l->queue, job->origin, job->tube);
     if ((a->origin != NULL && !cb_span_eq(job->origin, cb_span_str(a->origin))) ||
-        (has_left && action->effect == JOBS_BURIES) ||
         (a->spares_planned && job->state == CB_STATE_DELAYED &&
          job->condition != CB_CONDITION_RETRYING)) {
         return;
     }
     bool can_change = jobs_can_change(op_for(a, job), job);
-    if (can_change && spares_newer_puts(a, &s->filter) && !has_left && may_hold_newer_put(l, job)) {
+    if (can_change && has_left && action->effect == JOBS_BURIES) {
+        a->may_have_left++; /* a team cannot bury a dead letter outside its namespace */
+    } else if (can_change && spares_newer_puts(a, &s->filter) && !has_left &&
+               may_hold_newer_put(l, job)) {
         a->with_key++;
     } else if (can_change) {
         add(a, job, s->tube,

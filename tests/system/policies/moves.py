@@ -172,6 +172,21 @@ def a_dead_letter_outside_the_namespace_has_its_group(options):
         check("warning" in tool("redrive", f"--id={job}", "--to=new").stderr, "the paused group went unnoticed")
 
 
+def a_team_learns_of_dead_letters_that_it_does_not_bury(options):
+    """The list cannot tell one that is back in its origin from one that has left the namespace."""
+    with Cluster(options, "bury-returned", nodes=1) as c, c.client() as client:
+        client.use("shop/a")
+        job = client.put(b"")
+        for tube, dead_letter in ("shop/a", "shop/b"), ("shop/b", "shop/a"):
+            c.tool("policy", "set", tube, "max-attempts=1", f"dead-letter={dead_letter}", c.via_nodes)
+            fail(client, job)
+            c.tool("policy", "set", tube, "dead-letter=none", c.via_nodes)
+        tool = c.tool.using(c.via_nodes, "--namespace=shop")
+        check(" 1 " in tool("bury", "a", "--failed").stderr, "the skipped job went unnoticed")
+        tool("bury", job)
+        equal(stats(client, job, "state"), ["buried"], "the state after a bury by id")
+
+
 def check_restored(c):
     check("max-wait=5m debounce=3660d" in c.tool.text("policy", "export", c.via_nodes), "the policy is lost")
     with c.client() as client:
@@ -228,5 +243,6 @@ if __name__ == "__main__":
     p.add_argument("--make", action="store_true")
     testing.main([by_id_on_both_routes, a_selection_prompts_and_skips, policies_limit_a_new_tube,
                   no_job_leaves_a_pause_unnoticed, pauses_of_many_origins_are_found,
-                  a_dead_letter_outside_the_namespace_has_its_group, a_backup_holds_them,
+                  a_dead_letter_outside_the_namespace_has_its_group,
+                  a_team_learns_of_dead_letters_that_it_does_not_bury, a_backup_holds_them,
                   the_stored_backup_restores, an_older_cluster_refuses], testing.parse(p))

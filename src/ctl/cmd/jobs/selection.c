@@ -381,6 +381,8 @@ static void print_result(struct cli *cli, const struct ctl_action *a, uint64_t u
                 a->with_key, ctl_text_plural(a->with_key));
     }
     note_skipped(a->not_waiting, "reserved, failed, or waiting for a lost worker");
+    note_skipped(a->may_have_left,
+                 "a dead letter may be outside the namespace; otherwise bury it by id");
     note_skipped(a->ordered, "no job of an ordered group can leave its tube");
     note_skipped(a->key_waits, "a job with the same unique key waits in the new tube");
     note_skipped(a->count - a->done - a->ordered - a->key_waits - a->unconfirmed,
