@@ -139,7 +139,7 @@ static void say_sent(struct sim *s, uint64_t from, const struct raft_message *m)
     }
 }
 
-/* Returns 0 for our own messages, and for pre-votes, which can name a term that nobody has entered. */
+/* Returns 0 for our own messages, and for pre-votes, which can name a future term. */
 static uint64_t term_of(const struct raft_message *m)
 {
     bool is_pre_vote = (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote) ||

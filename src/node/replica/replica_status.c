@@ -59,7 +59,7 @@ void replica_destroy(struct replica *r)
 
 /* The leader measures this itself, because a member's own report forgets a disk that has been idle,
  * and the oldest releases report nothing. Writes overlap, so one sample can cover only the end of
- * a write. The sample before it then has the rest. An entry that only measures overlaps with none. */
+ * a write. The sample before it then has the rest. A measuring entry overlaps with none. */
 static void measure_write(struct replica *r, struct replica_peer *p, uint64_t match)
 {
     if (match > p->match && match >= p->awaited) {

@@ -89,7 +89,7 @@ static bool is_silent_candidate(struct replica *r)
            !v->has_asked_early;
 }
 
-/* Returns true if a new leader has appeared during the write, which a request would depose. One that
+/* Returns true if a new leader has appeared, which a request for votes would depose. One that
  * was known before has been silent once, and may be again. */
 static bool is_too_late(struct replica *r)
 {
