@@ -14,19 +14,40 @@ static struct cluster c;
 static struct cb_rng rng;
 static struct member *leader, *one, *other;
 
+/* By id: when the member last led, or replied to a leader. */
+static uint64_t led_ms[HARNESS_SLOTS + 1];
+
+/* The last resort of ADR 38, which a transfer of leadership never needs. */
+static bool may_ask_early(raft_id from, const struct raft_request_vote *request)
+{
+    return !request->disrupt_leader &&
+           fake_now_ms(c.world) >= led_ms[from] + 2 * (uint64_t)CB_DISK_STALLED_MS;
+}
+
+/* A message can wait for a second write, which stores a later term. */
+static void check_vote_is_stored(const struct fake_disk *disk, uint64_t term, raft_id candidate)
+{
+    assert_true(disk->term >= term);
+    assert_true(disk->term > term || disk->vote == candidate);
+}
+
 static void check_is_stored(void *ctx, raft_id from, const struct raft_message *m)
 {
     (void)ctx;
     const struct fake_disk *disk = &c.m[from - 1].node->disk;
-    if (m->type == RAFT_APPEND_ENTRIES) {
+    if (m->type == RAFT_REQUEST_VOTE && !m->request_vote.pre_vote &&
+        !may_ask_early(from, &m->request_vote)) {
+        check_vote_is_stored(disk, m->request_vote.term, from);
+    } else if (m->type == RAFT_APPEND_ENTRIES) {
         assert_int_equal(disk->term, m->append_entries.term);
         assert_int_equal(disk->vote, from);
+        led_ms[from] = fake_now_ms(c.world);
     } else if (m->type == RAFT_REQUEST_VOTE_RESULT && !m->request_vote_result.pre_vote &&
                m->request_vote_result.vote_granted) {
-        assert_true(disk->term >= m->request_vote_result.term);
-        assert_true(disk->term > m->request_vote_result.term || disk->vote == m->server_id);
+        check_vote_is_stored(disk, m->request_vote_result.term, m->server_id);
     } else if (m->type == RAFT_APPEND_ENTRIES_RESULT) {
         assert_true(disk->term >= m->append_entries_result.term);
+        led_ms[from] = fake_now_ms(c.world);
     }
 }
 
@@ -135,13 +156,14 @@ static bool keeps_a_leader_for(uint64_t ms)
     return before != nullptr && any_leader(&c) == before && before->view.term == term;
 }
 
-/* Runs until a leader has stayed for 5 s. */
-static void settle_within(uint64_t ms)
+/* Returns how long it took until a leader had stayed for 5 s. */
+static uint64_t settle_within(uint64_t ms)
 {
     uint64_t began_ms = fake_now_ms(c.world);
     while (!keeps_a_leader_for(5000)) {
         assert_true(fake_now_ms(c.world) < began_ms + ms);
     }
+    return fake_now_ms(c.world) - began_ms;
 }
 
 /* A candidate needs two voters here. The first can stand itself while the second still writes. */
@@ -273,12 +295,14 @@ static void a_hung_voter_and_a_cut_link_cost_only_one_more_election(void **state
 
 static struct member *await_candidate(uint64_t term)
 {
+    uint64_t until_ms = fake_now_ms(c.world) + 5000;
     for (;;) {
         for (struct member *m = c.m; m < c.m + c.count; m++) {
             if (m->node->disk.term == term && m->node->disk.vote == m->node->id) {
                 return m;
             }
         }
+        assert_true(fake_now_ms(c.world) < until_ms);
         assert_true(fake_world_step(c.world));
     }
 }
@@ -322,12 +346,15 @@ static void rivals_do_not_split_the_votes_in_every_term(void **state)
 static void five_stalled_members_elect_a_leader(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 25 * (uint64_t)SEEDS; seed++) {
+    enum { RUNS = 25 * SEEDS };
+    uint64_t total_ms = 0;
+    for (uint64_t seed = 1; seed <= RUNS; seed++) {
         start_five(seed, 1, 7000);
         member_crash(leader);
-        settle_within(60000);
+        total_ms += settle_within(60000);
         cluster_fini(&c);
     }
+    assert_in_range(total_ms / RUNS, 0, 25000);
 }
 
 static void five_slow_members_settle_after_a_crash_during_the_election(void **state)
