@@ -183,6 +183,9 @@ def a_team_learns_of_dead_letters_that_it_does_not_bury(options):
             c.tool("policy", "set", tube, "dead-letter=none", c.via_nodes)
         tool = c.tool.using(c.via_nodes, "--namespace=shop")
         check(" 1 " in tool("bury", "a", "--failed").stderr, "the skipped job went unnoticed")
+        equal(tool.json("bury", "a", "--failed"), {"buried": 0, "skipped_outside": 1}, "the JSON")
+        with tool.dashboard() as url, DIRECT.open(url + "bury-count?tube=a&condition=failed", timeout=30) as reply:
+            equal(json.load(reply)["skipped_outside"], 1, "the dashboard's count")
         tool("bury", job)
         equal(stats(client, job, "state"), ["buried"], "the state after a bury by id")
 

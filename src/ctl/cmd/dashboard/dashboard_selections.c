@@ -135,12 +135,13 @@ json_t *dashboard_get_count(struct ctl_queue *q, const struct dashboard_args *a)
     for (size_t at = 0; at < c->tubes.end; at += strlen((const char *)c->tubes.base + at) + 1) {
         json_array_append_new(tubes, json_string((const char *)c->tubes.base + at));
     }
-    return json_pack("{s:I,s:I,s:b,s:I,s:I,s:I,s:I,s:I,s:I,s:O,s:o}", "count", (json_int_t)c->count,
-                     "list", (json_int_t)s->number, "has_more", c->from != 0, "below_id",
-                     (json_int_t)c->below_id, "dead_letters", (json_int_t)c->dead_letters,
-                     "retrying", (json_int_t)c->retrying, "of_symfony", (json_int_t)c->of_symfony,
-                     "from_outside", (json_int_t)c->from_outside, "skipped_unique",
-                     (json_int_t)c->with_key, "owners", c->owners, "tubes", tubes);
+    return json_pack("{s:I,s:I,s:b,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:O,s:o}", "count",
+                     (json_int_t)c->count, "list", (json_int_t)s->number, "has_more", c->from != 0,
+                     "below_id", (json_int_t)c->below_id, "dead_letters",
+                     (json_int_t)c->dead_letters, "retrying", (json_int_t)c->retrying, "of_symfony",
+                     (json_int_t)c->of_symfony, "from_outside", (json_int_t)c->from_outside,
+                     "skipped_unique", (json_int_t)c->with_key, "skipped_outside",
+                     (json_int_t)c->may_have_left, "owners", c->owners, "tubes", tubes);
 }
 
 /* ---- batches ---- */

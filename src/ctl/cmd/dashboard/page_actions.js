@@ -87,7 +87,13 @@ export async function actOn(name, selection, note = "") {
   const { verbs: [verb, working, done], counter, effect, none } = ACTIONS[name];
   const counted = await countJobs(counter, selection);
   const unique = `This leaves out ${count(counted.skipped_unique, "job")} with a unique key, which a newer put may have matched.`;
-  const skipped = [counted.of_symfony && SYMFONY_ADVICE, counted.from_outside && OUTSIDE_ADVICE, counted.skipped_unique && unique].filter(Boolean).join(" ");
+  const outside = `This leaves out ${count(counted.skipped_outside, "dead letter")} that may be outside the namespace.`;
+  const skipped = [
+    counted.of_symfony && SYMFONY_ADVICE,
+    counted.from_outside && OUTSIDE_ADVICE,
+    counted.skipped_unique && unique,
+    counted.skipped_outside && outside,
+  ].filter(Boolean).join(" ");
   if (!counted.count) return `${skipped || none} ${note}`;
   const what = describe(selection, counted);
   const others = counted.tubes.filter((tube) => !Object.hasOwn(counted.owners, tube));

@@ -352,6 +352,7 @@ static void print_result(struct cli *cli, const struct ctl_action *a, uint64_t u
         set_unless_zero(result, "selected_recent",
                         jobs_action_of(a->op)->effect == JOBS_DELETES ? a->recent : 0);
         set_unless_zero(result, "skipped_not_waiting", a->not_waiting);
+        set_unless_zero(result, "skipped_outside", a->may_have_left);
         set_unless_zero(result, "skipped_ordered", a->ordered);
         set_unless_zero(result, "skipped_duplicate", a->key_waits);
         set_unless_zero(result, "unconfirmed", a->unconfirmed);
