@@ -237,7 +237,7 @@ bool replica_vote_may_recv(struct replica *r, const struct raft_message *m)
 {
     struct replica_vote *v = &r->voting;
     const struct raft_request_vote_result *result = &m->request_vote_result;
-    if (m->type == RAFT_APPEND_ENTRIES && m->append_entries.term == r->vote.term) {
+    if (v->is_writing && m->type == RAFT_APPEND_ENTRIES && m->append_entries.term == r->vote.term) {
         v->led_until_ms = replica_now_ms(r) + r->config.election_ms / 2;
     }
     /* The first pre-vote starts this member's write, and the later ones arrive during it. */
