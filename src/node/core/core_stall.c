@@ -60,7 +60,4 @@ void core_stall_check(struct core *c)
             is_blocked || proposer_delay_ns(c->proposer) >= HANDOVER_SLOW_MS * CB_NS_PER_MS,
     };
     handover_check(&c->handover, &c->health, disk);
-    if (handover_needs_measurement(&c->handover, &c->health)) {
-        replica_measure_followers(c->replica);
-    }
 }

@@ -68,17 +68,12 @@ is_candidate(const struct handover *h, const struct health_table *t, const struc
     CB_UNREACHABLE("reason for a handover");
 }
 
-/* A leader whose disk has stalled can often still commit through its followers. Once its log has
+/* A leader whose disk is full can often still commit through its followers. Once its log has
  * stopped growing although clients wait, nothing renews the time of their last write. */
-static bool is_blocked(const struct handover *h, const struct health_table *t)
-{
-    return h->disk.clients_wait && h->disk.delay_ms >= CB_DISK_STALLED_MS &&
-           t->now_ns - h->log.grew_ns >= CB_DISK_STALLED_MS * CB_NS_PER_MS;
-}
-
 static bool is_stuck(const struct handover *h, const struct health_table *t)
 {
-    return h->disk.is_full && is_blocked(h, t);
+    return h->disk.is_full && h->disk.clients_wait && h->disk.delay_ms >= CB_DISK_STALLED_MS &&
+           t->now_ns - h->log.grew_ns >= CB_DISK_STALLED_MS * CB_NS_PER_MS;
 }
 
 /* Compares the member's report with the leader's delay at the time of that report. Even a slow disk
@@ -242,31 +237,6 @@ static bool is_unreachable(const struct health_table *t)
     }
     return health_row_of(t, t->self)->report.is_certificate_expired ||
            (replying > 0 && failing == replying);
-}
-
-/* Returns true if the member is idle, but its last write was slow, as after a pause of all disks.
- * Another write is worth its time only if it would end before the leader hands over anyway. */
-static bool has_doubtful_write(const struct handover *h,
-                               const struct health_table *t,
-                               const struct health_row *row)
-{
-    return row->progress.id != t->self && health_verdict(t, row).can_lead &&
-           row->progress.match_index >= t->last_index &&
-           row->report.disk_delay_ms < HANDOVER_SLOW_MS &&
-           h->disk.delay_ms < (FASTER_BY - 1) * last_write_ms(row);
-}
-
-bool handover_needs_measurement(const struct handover *h, const struct health_table *t)
-{
-    if (t->led_term == 0 || h->reason != HANDOVER_NONE || h->disk.is_full || !is_blocked(h, t)) {
-        return false;
-    }
-    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        if (has_doubtful_write(h, t, row)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 unsigned handover_signals(const struct handover *h, const struct replica_view *v, uint64_t now_ns)

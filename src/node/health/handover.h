@@ -59,9 +59,6 @@ bool handover_begin(struct handover *h,
 /* Begins a transfer if the leader's disk is slow or proxies cannot reach it. Call it several times
  * a second, on followers too. */
 void handover_check(struct handover *h, const struct health_table *t, struct handover_disk disk);
-/* Returns true if the leader is blocked, and only an old measurement rules out a successor. Call it
- * after handover_check. */
-bool handover_needs_measurement(const struct handover *h, const struct health_table *t);
 /* Returns HEALTH_HANDED_OVER or 0. */
 unsigned handover_signals(const struct handover *h, const struct replica_view *v, uint64_t now_ns);
 /* Returns health_report.shunned_ms. */

@@ -203,10 +203,6 @@ replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed);
  * again. */
 uint64_t replica_confirm(struct replica *r);
 
-/* Appends an entry without content, which renews each follower's `write_ms`. The owner never sees
- * it. Does nothing if this member cannot append now. */
-void replica_measure_followers(struct replica *r);
-
 /* To member `id`, 0: to the best one. False: not leader, a transfer is under way, or no such
  * member. How it ends is told by `role`. */
 CB_MUST_USE bool replica_transfer(struct replica *r, uint64_t id);
@@ -378,7 +374,6 @@ const char *replica_address_of(const struct replica *r, uint64_t id);
     X(confirmed, "times a majority said that this member still leads")                             \
     X(candidacies_withdrawn, "times this member withdrew its candidacy for a leader")              \
     X(votes_asked_early, "requests for a vote sent while this member stored its own")              \
-    X(followers_measured, "entries that only measured the disks of the followers")                 \
     X(leaders_seen, "terms in which this member has learnt of a leader")                           \
     X(leaders_gone, "times the process that led was seen to be gone")                              \
     X(successions, "elections begun because of that, without waiting for a timeout")               \

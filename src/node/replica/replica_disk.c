@@ -204,9 +204,6 @@ int replica_io_append(struct raft_io *io,
     replica_history_truncate(r, r->next_index - 1);
     for (unsigned i = 0; i < n; i++) {
         const struct raft_entry *e = &entries[i];
-        if (e->type == RAFT_BARRIER) {
-            memset(e->buf.base, 0, e->buf.len); /* raft_barrier leaves them uninitialized */
-        }
         a->entries[i] =
             (struct log_entry){e->term, (uint32_t)e->type, cb_span(e->buf.base, e->buf.len)};
         replica_size_note(r, r->next_index + i, e->buf.len);

@@ -168,7 +168,6 @@ struct replica {
     /* replica_propose.c */
     struct cb_list requests;       /* struct request: raft_apply's own, oldest first */
     uint64_t proposed_ms;          /* when the last of them was made */
-    uint64_t measured_index;       /* of the last entry of replica_measure_followers */
     struct timeline_entry applied; /* up to where the owner's state goes */
     uint64_t delivered;            /* the last index that libraft gave to the fsm */
     uint64_t live_above;           /* what the log held at start */

@@ -9,10 +9,7 @@
  * is NULL (the owner learns from its own apply), so that it is found out here when that is over. */
 struct request {
     struct cb_list link;
-    union {
-        struct raft_apply apply;
-        struct raft_barrier barrier; /* begins with the same members */
-    };
+    struct raft_apply apply;
 };
 
 void replica_free_requests(struct replica *r, bool all)
@@ -41,12 +38,14 @@ uint64_t replica_unstored(const struct replica *r)
 
 /* libraft may refuse before it takes the buffer; any other error may have left the entry in its log
  * and the buffer freed. */
-static void check_refusal(struct replica *r, int rv)
+static enum replica_propose_result refused(struct replica *r, int rv, struct raft_buffer *buf)
 {
     if (rv != RAFT_NOTLEADER) {
         replica_die(r, "libraft failed to append an entry: %s (%s); restart this node",
                     raft_errmsg(&r->raft), raft_strerror(rv));
     }
+    raft_free(buf->base);
+    return REPLICA_NOT_LEADER;
 }
 
 /* A follower that has missed one heartbeat is sent one message a heartbeat, until it confirms an
@@ -104,34 +103,10 @@ replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
         cb_list_push_back(&r->requests, &q->link);
     } else {
         cb_free(q);
-        check_refusal(r, rv);
-        raft_free(buf.base);
-        result = REPLICA_NOT_LEADER;
+        result = refused(r, rv, &buf);
     }
     replica_leave(r);
     return result;
-}
-
-void replica_measure_followers(struct replica *r)
-{
-    CB_ASSERT(r->started && r->depth == 0);
-    if (raft_state(&r->raft) != RAFT_LEADER || replica_is_disputed(r) || !replica_has_room(r) ||
-        raft_last_index(&r->raft) < r->applied.index) {
-        return;
-    }
-    struct request *q = cb_calloc(1, sizeof *q);
-    replica_enter(r);
-    int rv = raft_barrier(&r->raft, &q->barrier, NULL);
-    if (rv == 0) {
-        CB_ASSERT(raft_last_applied(&r->raft) < q->barrier.index);
-        r->measured_index = q->barrier.index;
-        r->counters.followers_measured++;
-        cb_list_push_back(&r->requests, &q->link);
-    } else {
-        cb_free(q);
-        check_refusal(r, rv);
-    }
-    replica_leave(r);
 }
 
 bool replica_transfer(struct replica *r, uint64_t id)

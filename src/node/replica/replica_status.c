@@ -59,11 +59,11 @@ void replica_destroy(struct replica *r)
 
 /* The leader measures this itself, because a member's own report forgets a disk that has been idle,
  * and the oldest releases report nothing. Writes overlap, so one sample can cover only the end of
- * a write. The sample before it then has the rest. A measuring entry overlaps with none. */
+ * a write. The sample before it then has the rest. */
 static void measure_write(struct replica *r, struct replica_peer *p, uint64_t match)
 {
     if (match > p->match && match >= p->awaited) {
-        p->write_ms[1] = match == r->measured_index && match == p->match + 1 ? 0 : p->write_ms[0];
+        p->write_ms[1] = p->write_ms[0];
         p->write_ms[0] = p->awaited != 0 ? p->answered_ms - p->awaited_ms : 0;
         p->awaited = 0;
     }

@@ -32,7 +32,6 @@ struct replica {
     uint64_t leader_silent_ms;
     bool waits_for_room, is_over_limit, awaits_successor, is_quorum_busy;
     uint64_t write_delay_ms, last_index, deferred_bytes;
-    uint64_t others_write_ms;
     uint64_t match[CB_CLUSTER_NODES_MAX];      /* of `members`; 0: not known */
     uint64_t late_ms[CB_CLUSTER_NODES_MAX];    /* of `members` */
     unsigned signals_of[CB_CLUSTER_NODES_MAX]; /* of `members` */

@@ -47,7 +47,6 @@ void replica_status(struct replica *r, struct replica_status *out)
                                                      .match_known = r->match[i] != 0,
                                                      .match_index = r->match[i],
                                                      .late_ms = r->late_ms[i],
-                                                     .write_ms = r->others_write_ms,
                                                      .is_busy = r->is_busy_of[i],
                                                      .signals = r->signals_of[i]};
     }
@@ -106,11 +105,6 @@ uint64_t replica_log_file_bytes(const struct replica *r)
 {
     (void)r;
     return 0;
-}
-
-void replica_measure_followers(struct replica *r)
-{
-    r->others_write_ms = 0;
 }
 
 bool replica_transfer(struct replica *r, uint64_t id)

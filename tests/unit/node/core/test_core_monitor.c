@@ -113,20 +113,6 @@ static void a_hung_commit_transfers_sooner_if_it_blocks_clients(void **state)
     assert_int_equal(r->replica.transfers, 2);
 }
 
-static void a_leader_that_stays_hung_after_a_pause_of_all_disks_leaves(void **state)
-{
-    struct core_rig *r = *state;
-    core_rig_role(r, REPLICA_LEADER);
-    r->replica.is_over_limit = all_hang = true;
-    run(r, 4000);
-    r->replica.others_write_ms = 4000;
-    loads[1].disk_delay_ms = loads[3].disk_delay_ms = 0;
-    all_hang = false;
-    log_hangs = true;
-    run(r, 500);
-    assert_int_equal(r->replica.transfers, 1);
-}
-
 static void a_pause_of_all_disks_is_waited_out_and_reported(void **state)
 {
     struct core_rig *r = *state;
@@ -227,7 +213,6 @@ int main(void)
         T(a_hung_log_transfers_leadership),
         T(the_successor_gets_the_whole_log_first),
         T(a_hung_commit_transfers_sooner_if_it_blocks_clients),
-        T(a_leader_that_stays_hung_after_a_pause_of_all_disks_leaves),
         T(a_pause_of_all_disks_is_waited_out_and_reported),
         T(unused_space_is_returned_after_a_while),
         T(members_compact_in_turn),

@@ -226,32 +226,6 @@ static void a_stuck_leader_prefers_a_fast_disk(void **state)
     assert_int_equal(stay_full(&h, 3000), 3);
 }
 
-/* Returns true if a leader whose log has not grown for `idle_ms` measures its followers again. */
-static bool measures_again(uint64_t idle_ms, struct handover_disk disk)
-{
-    struct handover h = {.log.grew_ns = t.now_ns};
-    t.now_ns += idle_ms * CB_NS_PER_MS;
-    b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
-    handover_check(&h, &t, disk);
-    return handover_needs_measurement(&h, &t);
-}
-
-static void a_blocked_leader_measures_a_slow_write_again(void **state)
-{
-    (void)state;
-    const struct handover_disk hung = {.delay_ms = 5000, .clients_wait = true};
-    lead(3);
-    b->progress.write_ms = c->progress.write_ms = 4000;
-    assert_true(measures_again(3000, hung));
-    assert_false(measures_again(2000, hung));
-    assert_false(measures_again(3000, (struct handover_disk){.delay_ms = 5000}));
-    /* It would delay the handover that is due at 12 s. */
-    assert_false(
-        measures_again(3000, (struct handover_disk){.delay_ms = 10000, .clients_wait = true}));
-    b->report.disk_delay_ms = c->report.disk_delay_ms = 2000; /* they are still paused */
-    assert_false(measures_again(3000, hung));
-}
-
 static void a_leader_with_a_backlog_hands_over_only_to_a_member_without_one(void **state)
 {
     (void)state;
@@ -307,7 +281,6 @@ int main(void)
         cmocka_unit_test(a_full_leader_stays_while_it_commits_through_slow_followers),
         cmocka_unit_test(an_idle_leader_is_not_stuck),
         cmocka_unit_test(a_stuck_leader_prefers_a_fast_disk),
-        cmocka_unit_test(a_blocked_leader_measures_a_slow_write_again),
         cmocka_unit_test(a_leader_with_a_backlog_hands_over_only_to_a_member_without_one),
         cmocka_unit_test(the_leader_waits_for_a_slow_successors_log_and_vote),
     };

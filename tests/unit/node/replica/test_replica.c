@@ -120,38 +120,6 @@ static void an_entry_after_a_lost_heartbeat_does_not_wait(void **state)
     cluster_fini(&c);
 }
 
-static uint64_t write_ms_of(struct member *leader, const struct member *follower)
-{
-    struct replica_status s;
-    replica_status(leader->r, &s);
-    return s.peers[follower->at].write_ms;
-}
-
-static void an_empty_entry_renews_the_time_of_the_last_write(void **state)
-{
-    (void)state;
-    struct cluster c;
-    cluster_init(&c, 5);
-    struct member *leader = cluster_elect(&c);
-    struct member *follower = cluster_other(&c, leader);
-    follower->node->disk_ms = 4000;
-    cluster_write(&c, leader, 1);
-    cluster_run_until(&c, 10000, cluster_converged);
-    fake_world_run(c.world, 5000);
-    assert_true(write_ms_of(leader, follower) > 3000);
-    uint64_t applied = follower->state.count;
-    follower->node->disk_ms = 1;
-    leader->node->files.is_stalled = true;
-    fake_node_enter(leader->node);
-    replica_measure_followers(leader->r);
-    fake_node_leave(leader->node);
-    fake_world_run(c.world, 500);
-    assert_true(write_ms_of(leader, follower) < 300);
-    assert_int_equal(follower->state.count, applied);
-    cluster_write(&c, leader, 1);
-    cluster_fini(&c);
-}
-
 static void leadership_is_handed_over(void **state)
 {
     (void)state;
@@ -258,7 +226,6 @@ int main(void)
         cmocka_unit_test(a_new_leader_replaces_what_was_not_committed),
         cmocka_unit_test(an_entry_after_a_pause_does_not_wait),
         cmocka_unit_test(an_entry_after_a_lost_heartbeat_does_not_wait),
-        cmocka_unit_test(an_empty_entry_renews_the_time_of_the_last_write),
         cmocka_unit_test(leadership_is_handed_over),
         cmocka_unit_test(a_restart_replays_what_is_not_stored),
         cmocka_unit_test(a_store_ahead_of_the_log_is_legal),
