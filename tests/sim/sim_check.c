@@ -8,6 +8,7 @@
 #include "common/base/cb_mem.h"
 #include "history/history_check.h"
 #include "history/history_file.h"
+#include "node/core/core_internal.h"
 #include "node/replica/replica_wire.h"
 #include "sim/sim_firewall.h"
 
@@ -219,6 +220,15 @@ static bool excuses_slow_expiry(void *data)
     return s->options.changes_max != 0 && sim_excuse(s, SIM_EXCUSE_small_commits);
 }
 
+/* A few clients can use up all capacity of tiny commits, and expiry waits for it (ADR 40). */
+static bool holds_expiry_back(void *data)
+{
+    struct sim *s = data;
+    struct sim_node *leader = sim_leader(s);
+    return s->options.changes_max != 0 && leader != nullptr &&
+           core_pace_background_capacity(leader->core) == 0;
+}
+
 void sim_check_start(struct sim *s)
 {
     const struct sim_oracle_env env = {
@@ -228,6 +238,7 @@ void sim_check_start(struct sim *s)
         .fail = on_violation,
         .is_durable = is_durable,
         .excuses_slow_expiry = excuses_slow_expiry,
+        .holds_expiry_back = holds_expiry_back,
         .on_result = sim_answers_result,
         .on_given_away = given_away,
         .on_closed_grant = sim_answers_closed_grant,

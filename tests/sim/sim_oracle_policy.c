@@ -132,7 +132,8 @@ void sim_oracle_check_overdue(struct sim_oracle *o)
         id = model_is_overdue(m, m->jobs[i]) ? m->jobs[i]->id : 0;
     }
     bool waits = id != 0 && id == o->overdue_id;
-    bool is_idle = m->n_actions[CB_ACTION_EXPIRED] == o->n_expired;
+    bool is_idle = m->n_actions[CB_ACTION_EXPIRED] == o->n_expired &&
+                   (o->env.holds_expiry_back == NULL || !o->env.holds_expiry_back(o->env.data));
     o->n_expired = m->n_actions[CB_ACTION_EXPIRED];
     o->overdue_entries = waits ? o->overdue_entries + 1 : 0;
     o->overdue_idle_entries = waits ? o->overdue_idle_entries + is_idle : 0;
