@@ -541,6 +541,7 @@ void sim_streams_of_node_lost(struct sim_node *n)
         struct sim_stream *st = CB_CONTAINER(it, struct sim_stream, at_node);
         bool is_cut = sim_lane_is_cut(st, &st->down);
         st->st = NULL; /* freed with its proposer */
+        st->node_has_crashed = true;
         st->node_has_it = false;
         cb_list_remove(&st->at_node);
         st->events++; /* until the next line's own */
@@ -602,6 +603,9 @@ void sim_streams_links_changed(struct sim *s)
         } else {
             schedule_pump(st, &st->up);
             schedule_pump(st, &st->down);
+            if (st->node_has_crashed) { /* the host resets the connection at the next ping */
+                tell_proxy_later(st, 2 * SIM_KEEPALIVE_MIN_NS);
+            }
         }
     }
 }

@@ -38,6 +38,7 @@ struct sim_stream {
     unsigned proxy_place, node_place;
     struct proposer_stream *st; /* NULL: the proposer does not know it, or not any more */
     bool node_has_it;           /* the process that took it still runs */
+    bool node_has_crashed;      /* with this stream open */
     bool node_is_reading;
     bool is_ended; /* by the node: nothing more goes down */
     struct lane up, down;
