@@ -49,6 +49,8 @@ SCRIPTED = {
     "group-pause": ("group=json:key", ""),
     "redrive": ("max-attempts=1 dead-letter=f/redriven", "dead_lettered"),
     "edit": ("max-attempts=1", ""),
+    "move": ("max-attempts=1 max-wait=1s", ""),
+    "debounce": ("unique=json:key on-duplicate=update debounce=1h", "duplicate"),
     "prune": ("max-attempts=1", ""),
     "bulk-retry": ("max-attempts=5 count-releases=no", ""),
 }
@@ -149,7 +151,8 @@ class RandomClient(Actor):
 class Application(Actor):
     """Shows the features for which a count of the policies is missing or ambiguous."""
 
-    SCRIPTS = ("resend_window", "on_duplicate", "group_concurrency", "ordered", "group_backoff", "edit", "namespace")
+    SCRIPTS = ("resend_window", "on_duplicate", "group_concurrency", "ordered", "group_backoff", "edit", "move",
+               "debounce", "namespace")
 
     def resend_window(self):
         job = body("resent", next(self.numbers))
@@ -196,6 +199,20 @@ class Application(Actor):
             job = client.put(b"postponed", delay=60)
             client.release(client.reserve_job(job)[0], delay=120)
             return client.stats_job(job)["state"] == "delayed"  # a failed attempt would bury it
+
+    def move(self):
+        with self.client("move") as client:
+            delete_all(client)
+            job = client.put(b"advanced", delay=60)
+            client.ask(f"coolbeans-move {job} 7 0", "MOVED")
+            return client.reserve(0)[0] == job
+
+    def debounce(self):
+        with self.client("debounce") as client:
+            delete_all(client)
+            job = client.put(body("a", 0), delay=60)
+            client.put(body("a", 1), delay=600)
+            return client.stats_job(job)["time-left"] > 60
 
     def namespace(self):
         with self.client("default", True) as inside, self.client("default", False) as outside:

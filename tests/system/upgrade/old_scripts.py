@@ -60,6 +60,9 @@ REQUESTS = [
     ["POST pause?tube=emails&time=1h"], ["POST pause-group?tube=exports&group=7&time=1h"], ["GET outage?"],
     ["POST run-schedule?schedule=nightly&tube=reports&expected=0"],
     ["POST pause-schedule?schedule=nightly", "GET schedules?"], ["POST resume-schedule?schedule=nightly"],
+    ["GET events?"], ["GET move-caveats?tube=emails&to=reindex"],
+    *([f"GET job?id={job}", f"POST move?id={job}&{change}"] for job in (READY, DELAYED, BURIED)
+      for change in ("priority=7", "to=reindex")),
 ]
 PASSED_ON = "list", "tube", "state", "kicks", "reserves", "fingerprint"
 EXIT_USAGE = 2
