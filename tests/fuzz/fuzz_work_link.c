@@ -29,7 +29,8 @@ static void run(struct worker *w)
             work_link_drop_job(&w->link);
         } else if (action == WORK_WAIT && is_running &&
                    (w->slot.request == WORK_TOUCH || w->slot.wake_ns == UINT64_MAX)) {
-            (void)work_slot_on_exit(&w->slot, (enum work_exit)(w->link.id % WORK_START_AGAIN), 0);
+            (void)work_slot_on_exit(&w->slot, (enum work_exit)(w->link.id % (WORK_NOT_STARTED + 1)),
+                                    0);
         } else if (action == WORK_WAIT && w->slot.request == WORK_WAIT) {
             w->now_ns = w->slot.wake_ns;
         } else if (action == WORK_WAIT) {

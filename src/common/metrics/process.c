@@ -13,7 +13,8 @@
 #include "common/base/cb_limits.h"
 #include "common/metrics/metrics.h"
 
-#define CGROUPS "/sys/fs/cgroup"
+#define CGROUP_V1 "/sys/fs/cgroup/memory"
+#define CGROUP_V2 "/sys/fs/cgroup"
 #define DESCRIPTORS "/proc/self/fd"
 
 /* The first `n` numbers of a file. Those that it does not have stay as they are. */
@@ -62,22 +63,8 @@ static void read_limit(uint64_t *limit, const char *directory, const char *file,
     (void)fclose(f); /* opened for reading */
 }
 
-struct controller {
-    const char *name, *v1_mount;
-    const char *files[4]; /* each has a limit; NULL ends them */
-};
-
-/* Above memory.high the kernel stalls the process. */
-static const struct controller of_memory = {
-    "memory", CGROUPS "/memory", {"memory.limit_in_bytes", "memory.max", "memory.high"}};
-static const struct controller of_tasks = {"pids", CGROUPS "/pids", {"pids.max"}};
-
 /* Lowers `*limit` to the limits of `group` and its ancestors. */
-static void lower_limit(uint64_t *limit,
-                        const struct controller *c,
-                        const char *root,
-                        const char *mount,
-                        const char *group)
+static void lower_limit(uint64_t *limit, const char *root, const char *mount, const char *group)
 {
     char path[2 * PATH_MAX];
     /* A container may see the host's path of its group, while only a subtree is mounted. */
@@ -88,13 +75,13 @@ static void lower_limit(uint64_t *limit,
         }
     }
     /* In cgroup v1 this includes ancestors that are not mounted. */
-    if (strcmp(mount, of_memory.v1_mount) == 0) {
+    if (strcmp(mount, CGROUP_V1) == 0) {
         read_limit(limit, path, "memory.stat", "hierarchical_memory_limit ");
     }
     for (; strlen(path) >= strlen(root) + strlen(mount); *strrchr(path, '/') = '\0') {
-        for (const char *const *file = c->files; *file != NULL; file++) {
-            read_limit(limit, path, *file, "");
-        }
+        read_limit(limit, path, "memory.limit_in_bytes", "");
+        read_limit(limit, path, "memory.max", "");
+        read_limit(limit, path, "memory.high", ""); /* above it the kernel stalls the process */
     }
 }
 
@@ -107,8 +94,9 @@ static uint64_t total_memory(const char *root)
     return kib * CB_KIB;
 }
 
-static uint64_t lowest_limit(uint64_t limit, const struct controller *c, const char *root)
+uint64_t process_memory_limit(const char *root)
 {
+    uint64_t limit = total_memory(root);
     char line[PATH_MAX];
     (void)snprintf(line, sizeof(line), "%s/proc/self/cgroup", root); /* it fits */
     FILE *f = fopen(line, "re");
@@ -118,27 +106,15 @@ static uint64_t lowest_limit(uint64_t limit, const struct controller *c, const c
     while (fgets(line, sizeof(line), f) != NULL) {
         line[strcspn(line, "\n")] = '\0';
         const char *group = strchr(line, '/');
-        const char *controller = strstr(line, c->name);
+        const char *controller = strstr(line, "memory");
         if (group != NULL && strncmp(line, "0::", 3) == 0) {
-            lower_limit(&limit, c, root, CGROUPS, group);
+            lower_limit(&limit, root, CGROUP_V2, group);
         } else if (group != NULL && controller != NULL && controller < group) {
-            lower_limit(&limit, c, root, c->v1_mount, group);
+            lower_limit(&limit, root, CGROUP_V1, group);
         }
     }
     (void)fclose(f); /* opened for reading */
     return limit;
-}
-
-uint64_t process_memory_limit(const char *root)
-{
-    return lowest_limit(total_memory(root), &of_memory, root);
-}
-
-uint64_t process_task_limit(const char *root)
-{
-    struct rlimit limit;
-    CB_ASSERT(getrlimit(RLIMIT_NPROC, &limit) == 0);
-    return lowest_limit(limit.rlim_cur, &of_tasks, root);
 }
 
 struct process_use process_memory(void)

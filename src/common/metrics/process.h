@@ -21,8 +21,6 @@ struct process_use {
 struct process_use process_memory(void);
 /* Returns that limit. /proc and /sys are read below `root`, which is "" except in tests. */
 uint64_t process_memory_limit(const char *root);
-/* Returns the limit on processes and threads: the user's, or the cgroup's if that is lower. */
-uint64_t process_task_limit(const char *root);
 struct process_use process_descriptors(void);
 
 /* Writes the metrics that both daemons have. The times are Unix time, or 0 without TLS. */

@@ -1,12 +1,9 @@
 #!/usr/bin/env python3
-"""`coolbeans work` waits for no connection, name, reply or policy in a way that delays its command or its stop."""
+"""`coolbeans work` waits for no connection, name or reply in a way that delays its command or its stop."""
 
 import contextlib
-import os
 import pathlib
-import secrets
 import select
-import signal
 import socket
 import subprocess
 import tempfile
@@ -16,7 +13,6 @@ from cbtest import testing
 from cbtest.dns_stub import DnsStub
 from cbtest.testing import check, equal, until
 from cbtest.tool import Tool
-from work import children, runs
 
 HANDSHAKE = {b"use": b"USING t", b"probe": b"BAD_FORMAT", b"watch": b"WATCHING 2", b"ignore": b"WATCHING 1"}
 
@@ -72,23 +68,6 @@ class Rig(contextlib.ExitStack):
         subprocess.run(["mount", "--bind", file, path], check=True)
         self.callback(subprocess.run, ["umount", path], check=True)
 
-    def hold_reader(self, process):
-        """Returns the worker's connection and the policy's reader, which is frozen so that it cannot time out.
-
-        Returns None if it has timed out before."""
-        first, second = self.accept(), self.accept()
-        is_reader = first.socket.recv(9, socket.MSG_PEEK | socket.MSG_WAITALL) == b"coolbeans"
-        for reader in children(process.pid):
-            with contextlib.suppress(OSError):
-                os.kill(reader, signal.SIGSTOP)
-                until("a frozen reader", 30, lambda: not runs(reader) or is_frozen(reader))
-                return runs(reader) and (second if is_reader else first, reader)
-        return None
-
-
-def is_frozen(pid):
-    return ") T " in pathlib.Path(f"/proc/{pid}/stat").read_text()
-
 
 def stops_at_once(process):
     began = time.monotonic()
@@ -109,8 +88,7 @@ def in_some_round(what, options, play):
 
 def output_is_read_while_the_server_is_silent(options):
     def play(rig):
-        rig.work("touch started; until [ -e go ]; do sleep 0.01; done; head -c 1M /dev/zero; touch done; sleep 600",
-                 "--tries=3")
+        rig.work("touch started; until [ -e go ]; do sleep 0.01; done; head -c 1M /dev/zero; touch done; sleep 600")
         first = rig.accept()
         first.give_job()
         until("the command", 30, (rig.dir / "started").exists)
@@ -145,7 +123,7 @@ def a_stop_does_not_wait_for_the_start(options):
 
 def a_stop_waits_for_a_slow_body(options):
     with Rig(options) as rig:
-        process = rig.work("touch ran", "--tries=3")
+        process = rig.work("touch ran")
         c = rig.accept()
         c.expect(b"reserve-with-timeout", b"RESERVED 1 1000002\r\n")
         process.terminate()
@@ -166,7 +144,7 @@ def it_tries_each_address(options):
         rig.server.listen(0)
         rig.enter_context(socket.create_connection(("127.0.0.1", rig.port)))
         rig.server = rig.enter_context(socket.create_server(("127.0.0.3", rig.port)))
-        rig.work("true", "--tries=3", address=f"queue.test:{rig.port}")
+        rig.work("true", address=f"queue.test:{rig.port}")
         c = rig.accept()
         c.give_job()
         c.expect(b"delete")
@@ -177,7 +155,7 @@ def it_follows_a_name(options):
         dns = DnsStub("127.0.0.3")
         rig.replace("/etc/resolv.conf", "nameserver 127.0.0.3\n")
         dns.records["queue.test"] = "127.0.0.1"
-        rig.work("true", "--tries=3", address=f"queue.test:{rig.port}")
+        rig.work("true", address=f"queue.test:{rig.port}")
         first, old = rig.accept(), rig.server
         rig.server = rig.enter_context(socket.create_server(("127.0.0.2", rig.port)))
         dns.records["queue.test"] = "127.0.0.2"
@@ -191,7 +169,7 @@ def it_waits_for_a_busy_unix_socket(options):
         path = str(rig.dir / "socket")
         rig.server = rig.enter_context(socket.create_server(path, family=socket.AF_UNIX, backlog=0))
         rig.enter_context(socket.socket(socket.AF_UNIX)).connect(path)
-        process = rig.work("true", "--tries=3", address=f"unix:{path}")
+        process = rig.work("true", address=f"unix:{path}")
         check(path in process.stderr.readline(), "no message for the full queue")
         rig.accept()
         c = rig.accept()
@@ -199,61 +177,10 @@ def it_waits_for_a_busy_unix_socket(options):
         c.expect(b"delete")
 
 
-def the_reader_delays_no_job_and_dies_with_the_worker(options):
-    def play(rig):
-        process = rig.work("true")
-        if not (held := rig.hold_reader(process)):
-            return False
-        c, reader = held
-        c.give_job()
-        c.expect(b"delete")
-        check(runs(reader), "the reader has gone")
-        process.kill()
-        return until("the reader's death", 30, lambda: not runs(reader))
-
-    in_some_round("a frozen reader", options, play)
-
-
-def the_reader_makes_way_for_a_command(options):
-    def play(rig, is_low_at_start):
-        # RLIMIT_NPROC spares root, and counts all processes of a user, also those of other rounds and runs.
-        as_user = ["setpriv", f"--reuid={40000 + secrets.randbelow(20000)}", "--inh-caps=+dac_read_search",
-                   "--ambient-caps=+dac_read_search"]
-        process = rig.work("true", prefix=[*as_user, "prlimit", f"--nproc={64 if is_low_at_start else 1000}"])
-        if not (held := rig.hold_reader(process)):
-            return False
-        c, reader = held
-        if not is_low_at_start:  # a command needs three processes, and the reader has one of them
-            limit = len(os.listdir(f"/proc/{process.pid}/task")) + 3
-            subprocess.run([*as_user, "prlimit", f"--pid={process.pid}", f"--nproc={limit}"], check=True)
-        c.give_job()
-        c.expect(b"delete")
-        check(not runs(reader), "the reader is still there")
-        return True
-
-    for is_low_at_start in False, True:
-        in_some_round("a frozen reader", options, lambda rig: play(rig, is_low_at_start))
-
-
-def a_lack_of_memory_kills_the_reader_first(options):
-    def adjustment(pid):
-        return int(pathlib.Path(f"/proc/{pid}/oom_score_adj").read_text())
-
-    def play(rig):
-        process = rig.work("true")
-        if not (held := rig.hold_reader(process)):
-            return False
-        equal(adjustment(held[1]), 1000, "the reader's oom_score_adj")
-        equal(adjustment(process.pid), adjustment("self"), "the worker's oom_score_adj")
-        return True
-
-    in_some_round("a frozen reader", options, play)
-
-
 @testing.long
 def a_limit_runs_from_its_request(options):
     with Rig(options) as rig:
-        rig.work("until [ -e go ]; do sleep 0.01; done", "--tries=3")
+        rig.work("until [ -e go ]; do sleep 0.01; done")
         c = rig.accept()
         c.give_job(ttr=15)
         c.expect(b"touch")
@@ -271,6 +198,4 @@ if __name__ == "__main__":
     testing.isolate()
     testing.main([output_is_read_while_the_server_is_silent, a_stop_does_not_wait_for_the_start,
                   a_stop_waits_for_a_slow_body, it_tries_each_address, it_follows_a_name,
-                  it_waits_for_a_busy_unix_socket, the_reader_delays_no_job_and_dies_with_the_worker,
-                  the_reader_makes_way_for_a_command, a_lack_of_memory_kills_the_reader_first,
-                  a_limit_runs_from_its_request])
+                  it_waits_for_a_busy_unix_socket, a_limit_runs_from_its_request])

@@ -1,76 +1,93 @@
 #!/usr/bin/env python3
-"""`coolbeans work` warns if its default for --tries overrides the tube's policy. It needs no access to the nodes."""
+"""Without --tries, `coolbeans work` leaves failures to the tube's max-attempts, and never retries a job without end."""
 
-import signal
 import subprocess
 
-from cbtest import testing
+from cbtest import releases, testing
 from cbtest.cluster import PATIENCE_S, Cluster
-from cbtest.testing import check, equal, until
+from cbtest.testing import equal, until
 from history import keep
 
-ADVICE = "--tries 0"
-FEW_FILES = 16
-# A stop ends the policy's reader, so the command first waits until its guard is the only child of `work`.
-AWAITS_READER = """work=$(cut -d' ' -f4 /proc/$PPID/stat)
-                   until [ "$(cat /proc/$work/task/*/children)" = "$PPID " ]; do sleep 0.01; done"""
+FAILS = "exit 1"
 
 
-def warns(c, tube, *flags, prefix="", **how):
-    """Runs one job. `prefix` is that of the namespace's tubes."""
-    with c.client() as client:
-        client.use(prefix + tube)
-        client.put(b"x")
-    done = c.tool("work", tube, *flags, "--", "sh", "-c", f"{AWAITS_READER}; echo ran; kill $PPID", **how)
-    equal(done.stdout, "ran\n", "the output")
-    return ADVICE in done.stderr
+def end_of(c, client, tube, *flags, address=None, script=FAILS):
+    """Runs one failing job until it is buried or has left. Returns its tube, state and count of runs."""
+    client.use(tube)
+    job, runs = client.put(b"x"), c.dir / f"{tube}.runs"
+
+    def has_ended():
+        stats = client.stats_job(job)
+        return (stats["state"] == "buried" or stats["tube"] != tube) and stats
+
+    with c.tool.running("work", tube, "--proxy", address or c.listen, *flags, "--", "sh", "-c",
+                        f"echo >>'{runs}'; {script}"):
+        stats = until(f"the end of the job in {tube}", 60, has_ended)
+    return stats["tube"], stats["state"], len(runs.read_text())
 
 
-def expect_warning(c, tube, *flags, **how):
-    """On a loaded host, `work` can give up on the nodes."""
-    until(f"a warning for {tube} {flags}", 60, lambda: warns(c, tube, *flags, **how))
-
-
-def it_warns_of_max_attempts(options):
-    with Cluster(options, "warning", nodes=1, tls=True) as c:
-        keep(c, "mail*", "max-attempts=3", "dead-letter=failed")
-        keep(c, "mail-off", "max-attempts=none")
-        keep(c, "mail-twice", "max-attempts=2")
+def the_policy_decides_if_it_counts_releases(options):
+    with Cluster(options, "policy", nodes=1) as c, c.client() as client:
+        keep(c, "mail*", "max-attempts=5", "dead-letter=failed")
         keep(c, "mail-polls", "count-releases=no")
-        keep(c, "shop/orders", "max-attempts=3")
-        for target in c.via_proxy, c.via_nodes:
-            expect_warning(c, "mail", target, c.via_proxy)
-            expect_warning(c, "orders", "--namespace=shop", target, c.via_proxy, prefix="shop/")
-        for tube, *flags in ["mail", "--tries=3"], ["mail-off"], ["mail-twice"], ["mail-polls"], ["orders"]:
-            check(not warns(c, tube, c.via_proxy, *flags), f"a warning for {tube} {flags}")
-        check(not warns(c, "mail", c.via_proxy, "--namespace=shop", prefix="shop/"), "a warning in a namespace")
-        c.tool("cluster", "bundle", "--dir", c.tls.ca, "team", "team", "--namespace", "shop")
-        team = c.tls.bundle("team")
-        expect_warning(c, "orders", c.via_nodes, c.via_proxy, prefix="shop/", identity=team)
-        check(not warns(c, "orders", c.via_proxy, identity=team), "a warning for a tube outside the team's namespace")
-        check(not warns(c, "mail", c.via_proxy, identity="none"), "a warning without a certificate")
+        keep(c, "slow", "backoff=1s..1s")
+        equal(end_of(c, client, "mail"), ("failed", "ready", 5), "the end under max-attempts")
+        equal(end_of(c, client, "mail-own", "--tries=2"), ("mail-own", "buried", 2), "the end with --tries")
+        for tube in "mail-polls", "slow", "plain":
+            equal(end_of(c, client, tube), (tube, "buried", 3), f"the end in {tube}")
+        with c.beanstalkd("plain-server") as plain:
+            host, port = plain.sock.getpeername()
+            equal(end_of(c, plain, "old", address=f"{host}:{port}"), ("old", "buried", 3), "the end on beanstalkd")
 
 
-def a_silent_node_does_not_stop_it(options):
-    with Cluster(options, "silent") as c:
-        keep(c, "mail", "max-attempts=3")
-        c.signal(c.followers()[0], signal.SIGSTOP)
-        expect_warning(c, "mail", c.via_proxy)
+def a_job_that_kills_worker_and_proxy_is_buried(options):
+    """The policy counts no such run. A low max-attempts does not make a proxy's crash bury a job sooner."""
+    with Cluster(options, "poison", nodes=1) as c:
+        for limit, wanted in (4, 4), (1, 3):
+            tube, runs = f"limit-{limit}", c.dir / f"{limit}.runs"
+            keep(c, tube, f"max-attempts={limit}")
+            runs.touch()
+            with c.client() as client:
+                client.use(tube)
+                job = client.put(b"x")
+
+            def is_buried():
+                with c.client() as client:
+                    return client.stats_job(job)["state"] == "buried"
+
+            for before in range(wanted + 1):
+                worker = c.spawn("work", "coolbeans", "work", tube, c.via_proxy, "--", "sh", "-c",
+                                 f"echo >>'{runs}'; exec sleep 600")
+                until("a run or a bury", 60, lambda: len(runs.read_text()) > before or is_buried())
+                c.kill("p1")
+                worker.kill()
+                worker.wait()
+                c.start("p1")
+            equal((is_buried(), len(runs.read_text())), (True, wanted), f"the end under max-attempts={limit}")
 
 
-def the_read_leaves_no_trace(options):
+@releases.needs("0.9.0")
+def an_older_daemon_leaves_three_tries(options):
+    for old in "n1", "p1":
+        with Cluster(options, f"old-{old}", nodes=1, start=False) as c:
+            c.bins[old] = releases.programs(options, "0.9.0")
+            c.start_all()
+            keep(c, "mail", "max-attempts=5", "dead-letter=failed")
+            with c.client() as client:
+                equal(end_of(c, client, "mail"), ("mail", "buried", 3), f"the end with an old {old}")
+
+
+def commands_get_no_variables_of_grpc(options):
     with Cluster(options, "trace", nodes=1) as c, c.client() as client:
-        def run(*flags, files=1024):
+        def run(*flags):
             client.put(b"x")
-            return subprocess.run(["prlimit", f"--nofile={files}", options.bin / "coolbeans", "work", "default",
-                                   c.via_proxy, *flags, "--", "sh", "-c", "env | cut -d= -f1; kill $PPID"],
+            return subprocess.run([options.bin / "coolbeans", "work", "default", c.via_proxy, *flags, "--", "sh", "-c",
+                                   "env | cut -d= -f1; kill $PPID"],
                                   capture_output=True, timeout=PATIENCE_S, check=True).stdout
 
-        without_read = run("--tries=3", files=FEW_FILES)
-        equal(run(), without_read, "the command's variables")
-        equal(run(c.via_nodes), without_read, "the command's variables after the worker itself has used gRPC")
-        equal(run(files=FEW_FILES), without_read, "the output with too few descriptors for gRPC")
+        equal(run(c.via_nodes), run(), "the command's variables after the worker itself has used gRPC")
 
 
 if __name__ == "__main__":
-    testing.main([it_warns_of_max_attempts, a_silent_node_does_not_stop_it, the_read_leaves_no_trace])
+    testing.main([the_policy_decides_if_it_counts_releases, a_job_that_kills_worker_and_proxy_is_buried,
+                  an_older_daemon_leaves_three_tries, commands_get_no_variables_of_grpc])

@@ -1,6 +1,5 @@
 /* coolbeans work: runs a command for each job of a tube. */
 #include <errno.h>
-#include <inttypes.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
 
@@ -12,44 +11,28 @@
 #include "ctl/cmd/work/work_child.h"
 #include "ctl/cmd/work/work_loop.h"
 #include "ctl/cmd/work/work_output.h"
-#include "ctl/cmd/work/work_policy.h"
 #include "ctl/cmd/work/work_signals.h"
 
 /* Each needs four descriptors, and a process has 1,024 by default. */
 #define PARALLEL_MAX 128
+#define DEFAULT_TRIES 3
 #define FAILURE_WAIT_MAX_NS (CB_NS_PER_S * 3600 * 24)
 
 struct work_options {
     uint64_t parallel, tries, timeout_ns, failure_wait_ns, bury_status;
 };
 
-/* Starts the threads that do not run yet. Returns an errno. */
-static int start_threads(struct work *w, pthread_t *slots, uint64_t *n_started)
-{
-    int error = work_output_start();
-    while (error == 0 && *n_started < w->parallel &&
-           (error = pthread_create(&slots[*n_started], NULL, work_loop_run, w)) == 0) {
-        ++*n_started;
-    }
-    return error;
-}
-
 static int run_slots(struct work *w)
 {
     pthread_t slots[PARALLEL_MAX];
     uint64_t n_started = 0;
-    int error = start_threads(w, slots, &n_started);
-    if (error != 0) {
-        work_policy_end();
-        error = start_threads(w, slots, &n_started);
+    int error = work_output_start();
+    while (error == 0 && n_started < w->parallel &&
+           (error = pthread_create(&slots[n_started], NULL, work_loop_run, w)) == 0) {
+        n_started++;
     }
     if (error != 0) {
         work_give_up(w);
-    } else if (work_policy_wait(w->stop_fd)) {
-        work_output_log("warning: the policy of %s has max-attempts, but work itself buries a job "
-                        "after %" PRIu64 " failures, before the policy can act; add "
-                        "--tries 0 to leave that to the policy",
-                        w->tube, w->tries);
     }
     while (n_started > 0) {
         CB_ASSERT(pthread_join(slots[--n_started], NULL) == 0);
@@ -58,8 +41,8 @@ static int run_slots(struct work *w)
     return error;
 }
 
-/* Runs jobs until the stop. `cluster` may be NULL. Returns an errno if it cannot start. */
-static int serve(const struct cli *cli, struct work *w, const struct ctl_targets *cluster)
+/* Runs jobs until the stop. Returns an errno if it cannot start. */
+static int serve(struct work *w)
 {
     w->stop_fd = eventfd(0, EFD_CLOEXEC);
     if (w->stop_fd < 0) {
@@ -68,14 +51,7 @@ static int serve(const struct cli *cli, struct work *w, const struct ctl_targets
     work_signals_init(w->stop_fd);
     ctl_rpc_shutdown(); /* its threads would not survive a fork */
     int error = work_signals_leave_reaper();
-    if (error != 0) {
-        return error;
-    }
-    if (!cli_has_flag(cli, "tries")) {
-        work_policy_start(
-            &(struct work_policy_query){w->address, w->tube, w->ns, w->tries, cluster});
-    }
-    return run_slots(w);
+    return error != 0 ? error : run_slots(w);
 }
 
 static void free_environment(void *environment)
@@ -86,10 +62,12 @@ static void free_environment(void *environment)
 static enum cli_exit run(struct cli *cli)
 {
     const struct work_options *o = cli->options;
+    bool has_tries = cli_has_flag(cli, "tries");
     struct work w = {.tube = cli->operands[0],
                      .argv = cli->operands + 1,
                      .parallel = o->parallel,
-                     .tries = o->tries,
+                     .tries = has_tries ? o->tries : DEFAULT_TRIES,
+                     .follows_policy = !has_tries,
                      .timeout_ns = o->timeout_ns,
                      .bury_status = (int)o->bury_status,
                      .streak_lock = PTHREAD_MUTEX_INITIALIZER,
@@ -108,17 +86,16 @@ static enum cli_exit run(struct cli *cli)
     char ***environment = cli_own(cli, sizeof(*environment), free_environment);
     w.environment = *environment = work_child_copy_environment();
     /* A worker that has only an address waits for that server, so that it can start first. */
-    const struct ctl_targets *cluster = NULL;
     w.address = cli->proxy;
     if (cli->proxy == NULL || cli->nodes != NULL || cli->dir != NULL) {
-        cluster = ctl_resolve(cli);
+        const struct ctl_targets *cluster = ctl_resolve(cli);
         if (cluster == NULL) {
             return CLI_FAILED;
         }
         w.address = cluster->proxy;
     }
     w.ns = cli->ns;
-    int error = serve(cli, &w, cluster);
+    int error = serve(&w);
     if (error != 0) {
         cb_buf_printf(&cli->error, "cannot start: %s", strerror(error));
     }
@@ -128,8 +105,9 @@ static enum cli_exit run(struct cli *cli)
 static const struct cb_option flags[] = {
     {CLI_OPTION(work_options, parallel, "parallel", NUMBER, "N"), .def = "1", .min = 1,
      .max = PARALLEL_MAX, .help = "run up to N jobs at once"},
-    {CLI_OPTION(work_options, tries, "tries", NUMBER, "N"), .def = "3", .max = UINT32_MAX,
-     .help = "bury a job at its Nth failure; 0 leaves that to the tube's policy"},
+    {CLI_OPTION(work_options, tries, "tries", NUMBER, "N"), .max = UINT32_MAX,
+     .help = "bury a job at its Nth failure; 0: never (default: leave that to the tube's "
+             "max-attempts, or else 3)"},
     {CLI_OPTION(work_options, bury_status, "bury-status", NUMBER, "N"), .min = 1, .max = 255,
      .help = "bury a job at once if its command exits with status N"},
     {CLI_OPTION(work_options, timeout_ns, "timeout", DURATION, "TIME"), .max = INT64_MAX,

@@ -76,7 +76,7 @@ static void write_error(struct work_link *l, enum work_action request)
 {
     char head[32];
     if (cb_buf_len(&l->error) == 0) { /* it is buried before a run */
-        cb_buf_append_str(&l->error, "its workers died or disconnected in all of its --tries; "
+        cb_buf_append_str(&l->error, "its workers died or disconnected in all of its tries; "
                                      "fix the cause, then run 'coolbeans redrive'");
     }
     if (!l->takes_errors) {
@@ -203,6 +203,7 @@ static struct work_stats read_stats(const struct reply *r)
                                .timeouts = stat_number(r, "timeouts"),
                                .buries = stat_number(r, "buries"),
                                .kicks = stat_number(r, "kicks"),
+                               .max_attempts = stat_number(r, "max-attempts"),
                                .is_reserved = strcmp(state, "reserved") == 0,
                                .is_buried = strcmp(state, "buried") == 0};
 }

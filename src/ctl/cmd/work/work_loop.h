@@ -17,7 +17,8 @@ struct work {
     const char *ns; /* NULL: whatever the listener shows */
     char *const *argv, *const *environment;
     uint64_t parallel, tries, timeout_ns;
-    int bury_status; /* 0: none */
+    bool follows_policy; /* as in struct work_slot */
+    int bury_status;     /* 0: none */
 
     int stop_fd; /* becomes readable when no further job may start */
     atomic_bool has_failed;

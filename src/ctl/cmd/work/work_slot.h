@@ -37,6 +37,7 @@ enum work_action {
 /* The reply to stats-job. */
 struct work_stats {
     uint64_t pri, ttr_ns, reserves, releases, timeouts, buries, kicks;
+    uint64_t max_attempts; /* 0: no policy would stop a job that always fails */
     bool is_reserved, is_buried;
 };
 
@@ -55,7 +56,6 @@ enum work_exit {
     WORK_REJECTED, /* it has exited with --bury-status */
     WORK_STOPPED,
     WORK_NOT_STARTED,
-    WORK_START_AGAIN, /* it has not started, but the cause is gone */
 };
 
 /* When a command gets SIGTERM and SIGKILL. */
@@ -95,9 +95,10 @@ struct work_slot_job {
     bool is_confirmed;
 };
 
-/* Set the first two fields, and zero the others. */
+/* Set the first three fields, and zero the others. */
 struct work_slot {
     uint64_t tries;      /* 0: never bury */
+    bool follows_policy; /* a job's max_attempts replaces `tries` */
     uint64_t timeout_ns; /* 0: none */
     bool is_stopping;    /* set by the caller: start no further job */
     bool must_yield;     /* set by the caller: another slot is taking its job back */

@@ -90,23 +90,6 @@ static int remove_entry(const char *path, const struct stat *st, int kind, struc
     return remove(path);
 }
 
-static void the_task_limit_is_found_in_each_cgroup_layout(void **state)
-{
-    (void)state;
-    static const char *const layouts[][2] = {{"0::/a/b\n", "sys/fs/cgroup/a/pids.max"},
-                                             {"4:pids:/a\n", "sys/fs/cgroup/pids/a/pids.max"}};
-    for (size_t i = 0; i < sizeof layouts / sizeof layouts[0]; i++) {
-        char root[] = "/tmp/cgroups-XXXXXX";
-        assert_non_null(mkdtemp(root));
-        write_below(root, "proc/self/cgroup", layouts[i][0]);
-        write_below(root, "sys/fs/cgroup/a/b/pids.max", "max\n");
-        assert_true(process_task_limit(root) > 3);
-        write_below(root, layouts[i][1], "3\n");
-        assert_int_equal(process_task_limit(root), 3);
-        assert_int_equal(nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
-    }
-}
-
 static void the_memory_limit_is_found_in_each_cgroup_layout(void **state)
 {
     (void)state;
@@ -139,7 +122,6 @@ int main(void)
         cmocka_unit_test(labels_are_escaped),
         cmocka_unit_test(a_histogram_is_cumulative_and_exact),
         cmocka_unit_test(a_process_sees_what_it_uses),
-        cmocka_unit_test(the_task_limit_is_found_in_each_cgroup_layout),
         cmocka_unit_test(the_memory_limit_is_found_in_each_cgroup_layout),
         cmocka_unit_test(an_expiry_is_told_only_of_a_certificate),
     };

@@ -326,7 +326,6 @@ static void start_command(struct world *w)
     }
     enum work_exit how = below(w, has_output_faults(w) ? 2 : 8) == 0 ? WORK_SUCCEEDED : WORK_FAILED;
     how = w->profile == CHAOS && below(w, 20) == 0 ? WORK_NOT_STARTED : how;
-    how = w->profile == CHAOS && below(w, 20) == 0 ? WORK_START_AGAIN : how;
     how = w->profile == CHAOS && below(w, 10) == 0 ? WORK_REJECTED : how;
     uint64_t run_ns = how >= WORK_NOT_STARTED ? 0 : below(w, below(w, 2) == 0 ? 3 * ttr_ns(w) : S);
     check(w, cb_span_eq(cb_buf_span(&w->link.body), body_of(j, w->n_updates)), "body-is-intact");
@@ -420,7 +419,6 @@ static void exit_command(struct world *w)
     bool is_failure = work_slot_on_exit(&w->slot, c->how, c->deadline.term_ns);
     check(w, is_failure == w->has_failure, "only-failures-count");
     check(w, (w->slot.job.outcome == WORK_BURY) == w->is_rejected, "rejected-is-buried");
-    check(w, c->how != WORK_START_AGAIN || w->slot.job.phase == WORK_PENDING, "starts-again");
     w->output.is_unwritten |= has_output_faults(w) && below(w, 2) == 0;
     if (w->has_success || (w->has_failure && !w->is_rejected)) {
         count_outcome(w, w->has_success);
