@@ -39,8 +39,9 @@ USES = {
     "capacity": {"namespace": "a namespace has caps, and shares the table of tubes"},
     "edit": {"failure": "a dead letter is never edited"},
     "event": {
-        "failure": "a dead letter is kept with its origin, and another connection may send a run's error",
+        "failure": "another connection may send a run's error",
         "group": "an event names the job's group",
+        "keep": "only a job with a history has events",
         "namespace": "an event names the job's namespace",
     },
     "expiry": {
@@ -57,6 +58,7 @@ USES = {
         "edit": "an edit is no attempt that blocks a group",
         "failure": "the cause of a delay shows that a job waits for its worker",
     },
+    "keep": {"failure": "a dead letter is kept with its origin"},
     "move": {
         "capacity": "a move can create a tube",
         "expiry": "a moved job is as old as one that was put for its new time",

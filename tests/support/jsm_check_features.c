@@ -6,6 +6,7 @@
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/failure_origin.h"
 #include "node/jsm/features/gate.h"
+#include "node/jsm/features/keep.h"
 #include "node/jsm/features/lease.h"
 #include "node/jsm/features/namespace.h"
 #include "node/jsm/features/policy.h"
@@ -31,6 +32,8 @@ static void check_extras(struct check *c)
         {
             const struct jsm_extras *x = jsm_extras_of(j);
             check_block(&c->memory.jobs, j->extras != NULL ? sizeof(*x) + x->key_len : 0);
+            check_block(&c->memory.jobs,
+                        x->keep_name != NULL ? sizeof(*x->keep_name) + x->keep_name->len : 0);
             CHECK(c, (j->extras == NULL || x->job == j) && x->attempts_before <= x->attempts);
         }
     }

@@ -20,7 +20,7 @@ struct jsm_event {
 
     /* The rest is empty for an error that follows the job's end. */
     struct cb_span tube;
-    struct cb_span kept_in; /* the tube whose `keep` applies: its own, its origin, or none */
+    struct cb_span kept_in; /* the tube whose `keep` applies: its own, an earlier one, or none */
     struct cb_span ns;      /* the open namespace of `kept_in`, or else of `tube`; may be empty */
     struct cb_span group;
     struct cb_span body; /* NULL and its length if it is evicted */

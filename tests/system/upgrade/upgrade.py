@@ -16,7 +16,7 @@ from cbtest.testing import check, equal, say, until
 PUT_MAX_S = 2
 FOLLOWS_S = 30
 PROXIES = 2
-LEVEL = 10  # of the present programs
+LEVEL = 11  # of the present programs
 REFUSAL_STATUS = {"0.1.0": 1, "0.2.0": 78}  # of each release, on a newer data directory
 DAY_S = 86400
 PASSES = ("age", "time-left")  # of a job that nobody touches

@@ -3,6 +3,7 @@
 #include "common/base/cb_peer.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/group.h"
+#include "node/jsm/features/keep.h"
 #include "node/jsm/features/namespace.h"
 #include "node/jsm/features/policy.h"
 
@@ -55,18 +56,6 @@ uint64_t jsm_read_foreign_errors(const struct jsm *m)
     return m->listener->foreign_errors;
 }
 
-/* A dead letter stays in the history of its origin, unless its new tube has one. */
-static struct cb_span kept_in(const struct jsm_job *j)
-{
-    if (cb_policy_get(j->tube->policy, CB_POLICY_KEEP) != NULL) {
-        return jsm_tube_name(j->tube);
-    }
-    struct cb_span origin = jsm_failure_origin(j);
-    bool is_kept = origin.len > 0 &&
-                   cb_policy_get(jsm_policy_for(j->tube->machine, origin), CB_POLICY_KEEP) != NULL;
-    return is_kept ? origin : CB_SPAN_NULL;
-}
-
 static bool is_only_edited(const struct jsm_job *j)
 {
     return j->reserves > 0 && jsm_runs_of(j) == 0;
@@ -102,8 +91,8 @@ static void send(const struct jsm *m, struct jsm_event *event, const struct jsm_
     }
 }
 
-/* A redrive and a move to another tube are always reported, because they can take a job out of
- * the tubes with `keep`. A redrive also restarts the count of attempts. */
+/* A redrive and a move to another tube are always reported, because a job's error texts must not
+ * follow it into a namespace. A redrive also restarts the count of attempts. */
 static void report(const struct jsm_job *j,
                    enum jsm_transition why,
                    enum cb_step step,
@@ -114,7 +103,7 @@ static void report(const struct jsm_job *j,
     if (step == CB_STEP_NONE || (m->policies->set.n == 0 && !is_always)) {
         return;
     }
-    struct cb_span kept = kept_in(j);
+    struct cb_span kept = jsm_keep_tube_of(j);
     if (kept.len == 0 && !is_always) {
         return;
     }
@@ -193,7 +182,7 @@ void jsm_event_error(const struct jsm_conn *c, const struct cb_command *cmd)
         return;
     }
     /* Laravel deletes a job before it reports its last exception. */
-    struct jsm_event event = j != NULL ? event_of(j, CB_STEP_ERROR, kept_in(j))
+    struct jsm_event event = j != NULL ? event_of(j, CB_STEP_ERROR, jsm_keep_tube_of(j))
                                        : (struct jsm_event){.step = CB_STEP_ERROR,
                                                             .id = cmd->id,
                                                             .attempt = c->latest_reserves};

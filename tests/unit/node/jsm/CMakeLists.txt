@@ -1,6 +1,6 @@
 foreach(name put tube reserve job time conn stats session limits records lazy level source policy window work
     bodies list group gate watches idle namespace caps pause failure invariants order late event kick_order edit
-    schedule_outcome move debounce)
+    schedule_outcome move keep debounce)
   cb_test(test_jsm_${name}
     SOURCES test_jsm_${name}.c
     LINK cb_test_jsm nd_jsm cb_base)

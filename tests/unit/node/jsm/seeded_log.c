@@ -136,7 +136,7 @@ static struct cb_span any_policies(struct seeded_log *l)
                                               : any_value(l, (enum cb_policy_key)key);
             }
         }
-        p.values[CB_POLICY_KEEP] = p.values[CB_POLICY_TURNS]; /* it changes no result */
+        p.values[CB_POLICY_KEEP] = p.values[CB_POLICY_TURNS]; /* only stored jobs show it */
         cb_policy_encode(text, &p);
     }
     return cb_buf_span(text);
