@@ -16,7 +16,7 @@ static unsigned n_recorded;
 struct dial {
     const char *const *addresses;
     struct ctl_rpc *nodes[CTL_DIAL_ADDRESSES_MAX];
-    unsigned n_dialed;
+    unsigned n_addresses, n_dialed;
     struct wire_status status; /* of the node that first_member returned */
 };
 
@@ -63,6 +63,15 @@ const struct wire_member *ctl_dial_member_at(const struct wire_status *status, c
     return NULL;
 }
 
+bool ctl_dial_lists_most(const struct wire_status *status, const char *const *addresses, unsigned n)
+{
+    unsigned n_listed = 0;
+    for (unsigned i = 0; i < n; i++) {
+        n_listed += ctl_dial_member_at(status, addresses[i]) != NULL;
+    }
+    return 2 * n_listed > n;
+}
+
 bool ctl_dial_is_leader(const struct wire_status *status, const char *address)
 {
     const struct wire_member *m = ctl_dial_member_at(status, address);
@@ -87,10 +96,12 @@ static unsigned first_member(struct dial *d)
  * may be the rest of one that was replaced. A node that has accepted the connection is running. */
 static bool may_pass(const struct dial *d, unsigned n)
 {
+    bool lists_most = ctl_dial_lists_most(&d->status, d->addresses, d->n_addresses);
     for (unsigned i = 0; i < n; i++) {
         const struct ctl_rpc *node = d->nodes[i];
-        bool is_silent_member = !rpc_client_is_established(node->client) &&
-                                ctl_dial_member_at(&d->status, d->addresses[i]) != NULL;
+        bool is_silent_member =
+            !rpc_client_is_established(node->client) &&
+            (lists_most || ctl_dial_member_at(&d->status, d->addresses[i]) != NULL);
         if (ctl_dial_is_leader(&d->status, d->addresses[i]) ||
             !(node->is_done || is_silent_member)) {
             return false;
@@ -100,7 +111,7 @@ static bool may_pass(const struct dial *d, unsigned n)
 }
 
 /* Returns 0 once the first node's call has ended, or the node that replaces it. */
-static unsigned choose(struct dial *d, unsigned n)
+static unsigned choose(struct dial *d)
 {
     const struct ctl_rpc *first = d->nodes[0];
     while (!first->is_done) {
@@ -110,7 +121,7 @@ static unsigned choose(struct dial *d, unsigned n)
         if (member != 0 && may_pass(d, member)) {
             return member;
         }
-        if (member != 0 || d->n_dialed == n) {
+        if (member != 0 || d->n_dialed == d->n_addresses) {
             ctl_rpc_poll(UINT64_MAX);
         } else if (!last->is_done && uv_hrtime() < due_ns) {
             ctl_rpc_poll(due_ns);
@@ -131,9 +142,9 @@ unsigned ctl_dial_read(struct ctl_rpc **node,
                        struct cb_span request)
 {
     CB_ASSERT(n > 0 && n <= CTL_DIAL_ADDRESSES_MAX);
-    struct dial d = {.addresses = addresses, .nodes = {*node}, .n_dialed = 1};
+    struct dial d = {.addresses = addresses, .nodes = {*node}, .n_addresses = n, .n_dialed = 1};
     ctl_rpc_start(*node, path, request);
-    unsigned chosen = choose(&d, n);
+    unsigned chosen = choose(&d);
     wire_status_fini(&d.status);
     for (unsigned i = 0; i < d.n_dialed; i++) {
         if (i < chosen && !d.nodes[i]->is_done) {

@@ -2,7 +2,7 @@
  *
  * While a node has not replied, the next one is asked for its status after each CTL_DIAL_DELAY_NS.
  * The first member in the list that replies replaces the nodes before it, if its cluster has a
- * leader other than those, and lists each that is still silent. Speed alone thus never selects a
+ * leader other than those, and accounts for each that is still silent. Speed alone thus never selects a
  * node of another cluster, and a distant leader is never passed.
  *
  * Owns:     further connections during a call, and the addresses that were last found silent.
@@ -38,6 +38,11 @@ bool ctl_dial_was_silent(const char *address);
 
 /* Returns the member that `status` lists at the address, or NULL. */
 const struct wire_member *ctl_dial_member_at(const struct wire_status *status, const char *address);
+/* Returns true if `status` lists more than half of the addresses. The others are then taken for
+ * former members, which a bundle names until it is renewed. */
+bool ctl_dial_lists_most(const struct wire_status *status,
+                         const char *const *addresses,
+                         unsigned n);
 /* Returns true if `status` names the member at the address as the leader. */
 bool ctl_dial_is_leader(const struct wire_status *status, const char *address);
 

@@ -26,7 +26,9 @@ struct request {
 struct survey {
     struct request requests[CB_CLUSTER_NODES_MAX];
     uint64_t timeout_ns;
-    bool passes_silent; /* see ctl_status_ask_running */
+    bool passes_silent; /* see ctl_status_ask_running; only then are the addresses set */
+    const char *const *addresses;
+    unsigned n_addresses;
 };
 
 static void copy_text(char *out, size_t cap, struct cb_span s)
@@ -205,7 +207,8 @@ static void send_request(struct request *q, const char *address, uint64_t timeou
 }
 
 /* Returns when to give up a node that has not accepted the connection, if a leader finds it
- * unhealthy: it gets a little more time than that leader took. Otherwise returns UINT64_MAX. */
+ * unhealthy, or it is a former member: it gets a little more time than that leader took. Otherwise
+ * returns UINT64_MAX. */
 static uint64_t unhealthy_limit_ns(const struct survey *v, const struct request *q)
 {
     uint64_t until_ns = UINT64_MAX;
@@ -218,7 +221,8 @@ static uint64_t unhealthy_limit_ns(const struct survey *v, const struct request 
             continue;
         }
         const struct wire_member *m = ctl_dial_member_at(&reply, q->address);
-        if (m != NULL && m->trouble.len > 0) {
+        if (m != NULL ? m->trouble.len > 0
+                      : ctl_dial_lists_most(&reply, v->addresses, v->n_addresses)) {
             until_ns = q->rpc.started_ns + (o->ended_ns - o->started_ns) + delay_ns;
         }
     }
@@ -377,7 +381,10 @@ void ctl_status_ask_running(struct ctl_status *s,
                             unsigned n,
                             unsigned timeout_ms)
 {
-    struct survey v = {.timeout_ns = timeout_ms * CB_NS_PER_MS, .passes_silent = true};
+    struct survey v = {.timeout_ns = timeout_ms * CB_NS_PER_MS,
+                       .passes_silent = true,
+                       .addresses = addresses,
+                       .n_addresses = n};
     ask(s, &v, addresses, n);
 }
 

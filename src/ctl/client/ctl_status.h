@@ -94,7 +94,7 @@ void ctl_status_ask(struct ctl_status *s,
                     unsigned timeout_ms);
 
 /* The same for a command that only reads jobs or needs the leader. It hardly waits
- * for a member that the leader finds unhealthy and that does not accept the connection. */
+ * for an unhealthy or former member that does not accept the connection. */
 void ctl_status_ask_running(struct ctl_status *s,
                             const char *const *addresses,
                             unsigned n,
