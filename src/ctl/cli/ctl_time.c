@@ -15,7 +15,6 @@
 #define UNIX_TIME_END 10000000000 /* a longer number is milliseconds, or a date with a time */
 #define YEAR_2101_MS UINT64_C(4133980800000)
 #define CLOCK_SKEW_MS 60000
-#define WESTMOST_ZONE_S (-12 * 3600)
 
 /* Returns the earlier or the later moment of a local time, which differ in an hour that repeats. */
 static time_t local_time(struct tm fields, bool is_end)
@@ -54,22 +53,23 @@ read_rest(const char *rest, struct tm fields, bool has_seconds, bool is_end, uin
     time_t as_utc = timegm(&day);
     time_t seconds = rest[0] != '\0' ? as_utc - zone.tm_gmtoff : local_time(fields, is_end);
     *ms = (uint64_t)seconds * 1000 + fraction_ms;
-    /* No zone is that far west, so 2026-03-01-14:30 has a time of day. */
-    return end != NULL && end[0] == '\0' && seconds > 0 && zone.tm_gmtoff >= WESTMOST_ZONE_S &&
+    return end != NULL && end[0] == '\0' && seconds > 0 &&
            day.tm_mday == fields.tm_mday; /* not February 30 */
 }
 
 static bool read_date(const char *text, bool is_end, uint64_t *ms)
 {
     static const char *const formats[] = {"%F %T", "%FT%T", "%F %R", "%FT%R", "%F", "%Y%m%d"};
+    enum { N_WITH_SECONDS = 2, N_WITH_TIME = 4 };
     struct tm fields;
     for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
         bool is_compact = formats[i][1] == 'Y';
         fields = (struct tm){0};
         const char *rest = strptime(text, formats[i], &fields);
-        if (rest != NULL &&
+        /* In 2026-03-01-09:30, the dash precedes a time of day more often than a zone. */
+        if (rest != NULL && (i < N_WITH_TIME || rest[0] != '-') &&
             (!is_compact || (strlen(text) == 8 && rest[0] == '\0' && fields.tm_year >= 100)) &&
-            read_rest(rest, fields, i < 2, is_end, ms)) {
+            read_rest(rest, fields, i < N_WITH_SECONDS, is_end, ms)) {
             return true;
         }
     }

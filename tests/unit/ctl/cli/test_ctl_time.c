@@ -131,6 +131,9 @@ static void a_time_of_day_is_no_zone_and_no_date(void **state)
     (void)state;
     assert_int_equal(read_ms("2026-03-01-14:30", false), 0);
     assert_int_equal(read_ms("2026-03-01-13", false), 0);
+    assert_int_equal(read_ms("2026-03-01-09:30", false), 0);
+    assert_int_equal(read_ms("2026-03-01-0930", false), 0);
+    assert_int_equal(read_ms("2026-03-01-00:00", false), 0);
     assert_int_equal(read_ms("09:30", false), 0);
     assert_int_equal(read_ms("2026-03-01 -05:00", false), MARCH_1_MS + 5 * HOUR_MS);
     assert_int_equal(read_ms("2026-03-01T00:00-05:00", false), MARCH_1_MS + 5 * HOUR_MS);
@@ -140,13 +143,6 @@ static void use_zone(const char *zone)
 {
     (void)setenv("TZ", zone, 1);
     tzset();
-}
-
-static void a_date_can_end_with_any_zone(void **state)
-{
-    (void)state;
-    assert_int_equal(read_ms("2026-03-01-05:00", false), MARCH_1_MS + 5 * HOUR_MS);
-    assert_int_equal(read_ms("2026-03-01-1200", false), MARCH_1_MS + 12 * HOUR_MS);
 }
 
 static void a_shown_time_means_the_same_in_every_zone(void **state)
@@ -189,7 +185,6 @@ int main(void)
         cmocka_unit_test(an_age_is_a_duration_or_a_written_date),
         cmocka_unit_test(a_number_that_is_a_time_is_no_age),
         cmocka_unit_test(a_time_of_day_is_no_zone_and_no_date),
-        cmocka_unit_test(a_date_can_end_with_any_zone),
         cmocka_unit_test(a_shown_time_means_the_same_in_every_zone),
         cmocka_unit_test(only_a_time_beyond_clock_skew_gets_a_warning),
     };
