@@ -397,6 +397,11 @@ parse_all(struct parser *p, int argc, char **argv, void *config, struct cb_buf *
             return o->kind == CB_OPTION_HELP ? CB_OPTIONS_HELP : CB_OPTIONS_VERSION;
         }
         if (p->given[o - p->spec->options] && takes_argument(o) && o->kind != CB_OPTION_LIST) {
+            if (o->is_single) {
+                put_name(o, error);
+                cb_buf_append_str(error, " takes one value; run the command once for each");
+                return CB_OPTIONS_ERROR;
+            }
             warn_of_another(o);
         }
         p->given[o - p->spec->options] = true;

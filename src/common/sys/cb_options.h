@@ -56,6 +56,7 @@ struct cb_option {
     uint64_t max;     /* in the kind's unit; 0 means no bound */
     size_t offset;    /* of the value in the program's struct; unused for HELP and VERSION */
     const char *help; /* lower case, no full stop; NULL hides the option from --help */
+    bool is_single;   /* a second value is an error; otherwise it replaces the first */
     bool flag_only;   /* is no key of a configuration file (cb_config.h) */
     bool reloads;     /* SIGHUP takes up a new value */
 };

@@ -309,25 +309,38 @@ static void add_target_flag(struct cb_span flag)
     target_flags = all;
 }
 
+void ctl_text_append_word(struct cb_buf *out, const char *text)
+{
+    bool is_plain = text[0] != '\0';
+    for (const char *c = text; *c != '\0'; c++) {
+        is_plain &= isalnum((unsigned char)*c) || strchr("_-.,:/=", *c) != NULL;
+    }
+    const char *quote = is_plain ? "" : "'";
+    cb_buf_append_str(out, quote);
+    for (const char *c = text; *c != '\0'; c++) {
+        if (*c == '\'') {
+            cb_buf_append_str(out, "'\\'");
+        }
+        cb_buf_append(out, c, 1);
+    }
+    cb_buf_append_str(out, quote);
+}
+
+void ctl_text_append_flag(struct cb_buf *out, const char *name, const char *value)
+{
+    if (value != NULL) {
+        cb_buf_printf(out, " --%s ", name);
+        ctl_text_append_word(out, value);
+    }
+}
+
 void ctl_text_add_cluster_flag(const char *name, const char *value)
 {
     if (value == NULL) {
         return;
     }
-    bool is_plain = value[0] != '\0';
-    for (const char *c = value; *c != '\0'; c++) {
-        is_plain &= isalnum((unsigned char)*c) || strchr("_-.,:/=", *c) != NULL;
-    }
-    const char *quote = is_plain ? "" : "'";
     struct cb_buf flag = CB_BUF_NULL;
-    cb_buf_printf(&flag, " --%s %s", name, quote);
-    for (const char *c = value; *c != '\0'; c++) {
-        if (*c == '\'') {
-            cb_buf_append_str(&flag, "'\\'");
-        }
-        cb_buf_append(&flag, c, 1);
-    }
-    cb_buf_append_str(&flag, quote);
+    ctl_text_append_flag(&flag, name, value);
     add_target_flag(cb_buf_span(&flag));
     cb_buf_fini(&flag);
 }

@@ -47,6 +47,10 @@ static inline const char *ctl_text_plural(uint64_t n)
     return n == 1 ? "" : "s";
 }
 
+/* Appends one argument of a suggested command, quoted for a shell if necessary. */
+void ctl_text_append_word(struct cb_buf *out, const char *text);
+/* Appends " --NAME VALUE" in the same way, unless `value` is NULL. */
+void ctl_text_append_flag(struct cb_buf *out, const char *name, const char *value);
 /* Records the option that a suggested command needs to stay in this one's namespace. */
 void ctl_text_set_namespace(const char *ns);
 bool ctl_text_has_namespace(void);

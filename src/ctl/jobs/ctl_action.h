@@ -26,6 +26,7 @@ struct ctl_action {
     uint64_t recent;             /* of the listed jobs, as ctl_filter_is_recent defines it */
     uint64_t with_key;           /* left out, because their age may not be that of their work */
     uint64_t earlier;            /* listed jobs that a move would make due earlier */
+    uint64_t planned;            /* left out by `spares_planned` */
     uint64_t not_waiting;        /* left out of a move */
     uint64_t may_have_left;      /* left out of a bury, as in ctl_queue_may_have_left */
     uint64_t ordered, key_waits; /* sent, and refused as in enum jobs_result */

@@ -5,6 +5,7 @@ import base64
 import json
 import random
 import re
+import shlex
 
 from cbtest import releases, testing
 from cbtest.cluster import Cluster
@@ -141,14 +142,21 @@ def selecting(options):
         held = client.reserve_job(late.pop(0))[0]
         equal(ids(tool, "default", "--where=t=7"), [*early, held, *late], "the tenant's jobs")
         for words in (("bury", "default"), ("bury", early[0], "--state=ready"), ("kick", *early, "--group=7"),
-                      ("clear", "default", "--where=t!=7", "--yes")):
+                      ("clear", "default", "--where=t!=7", "--yes"), ("bury", "default", "--group=7", "--group=70"),
+                      ("clear", "default", "--state=ready", "--state=delayed", "--yes"),
+                      ("jobs", "default", "--since=1h", "--since=2h", "--failed"),
+                      ("kick", "--tube=default", "--tube=other"), ("redrive", "failed", "--origin=a", "--origin=b")):
             tool(*words, code=2)
         tool("bury", early[0], "--group=70", code=1)
 
         done = tool("bury", "default", "--group=7", "--state=ready")
         check("--where" in done.stderr, "no note about the jobs without a group")
         equal(ids(tool, "default", "--state=buried"), late[:-1], "the group's ready jobs")
-        equal(tool.json("bury", "default", "--where=t=7"), {"buried": 3}, "the tenant's other jobs")
+        done = tool("bury", "default", "--where=t=7", "--grep", '"t"', "--json")
+        equal(json.loads(done.stdout), {"buried": 2, "skipped_delayed": 1}, "the tenant's other jobs")
+        equal(client.stats_job(late[-1])["state"], "delayed", "the job that is not due")
+        advised = shlex.split(done.stderr.splitlines()[-1])[1:]
+        equal(c.tool.json(*advised), {"buried": 1}, "the advised command")
         equal(tool.json("bury", "default", "--where=t=70"), {"buried": 107}, "the other tenant's jobs")
         tool("kick", "default", "--group=7", "--limit=2")
         equal(ids(tool, "default", "--state=ready"), late[:2], "the group's first jobs")

@@ -212,6 +212,9 @@ class User:
             s = dataclasses.replace(s, grep="o")
         is_default = action == "kick" and not s.state and not s.condition
         wanted = self.changeable(action, dataclasses.replace(s, state="buried") if is_default else s)
+        if action == "bury" and s.state != "delayed":  # it spares the jobs that are not due, unless they are retrying
+            jobs = self.queue.jobs
+            wanted = [n for n in wanted if jobs[n].state != "delayed" or jobs[n].condition == "retrying"]
         if action == "redrive" and not s.condition:  # it takes only failed jobs, so it always searches error texts
             failed = self.changeable(action, dataclasses.replace(s, condition="failed"))
             wanted = sorted({*wanted, *(n for n in failed if self.queue.jobs[n].tube == self.prefix + s.tube)})
@@ -341,7 +344,8 @@ def by_age_and_by_id(options, release=None):
         equal(listed("plain", "--failed"), [new[0]], "the buried jobs")
         tool("kick", "plain", "--state=delayed", "--older-than", between())
         equal(listed("plain", "--state=delayed"), [new[1]], "the delayed jobs")
-        check(" 1 delayed" in tool("bury", "plain", "--grep=later").stderr, "bury does not count the delayed job")
+        check(" 1 delayed" in tool("bury", "plain", "--state=delayed", "--grep=later").stderr,
+              "bury does not count the delayed job")
 
 
 @releases.needs("0.5.0", "0.6.0", "0.7.0")

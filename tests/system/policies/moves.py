@@ -43,7 +43,8 @@ def by_id_on_both_routes(options):
             equal(tool.json("move", job, "--delay=2h"), {"moved": 1}, "the result")
             tool("move", job, "--priority=3")
             check_due(client, job, 2 * HOUR)
-            tool("move", job, "--at", time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(time.time() + HOUR)))
+            at = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(time.time() + HOUR))
+            check(f"{at} UTC" in tool.text("move", job, "--at", at), "the output lacks the due time")
             tool.refuses("in the past", "move", job, "--at=2020-01-01", code=2)
             tool.refuses("reserved", "move", held, "--delay=0")
             check_due(client, job, HOUR)
@@ -58,6 +59,29 @@ def by_id_on_both_routes(options):
         check_due(client, job, HOUR)
         client.ask(f"coolbeans-move {job} - 0", "MOVED")
         equal(stats(client, job, "tube", "state", "pri"), ["slow", "ready", 3], "the job after a failover")
+
+
+def the_history_follows_a_job_into_a_tube_without_keep(options):
+    """A team sees none of the steps that the job had before it entered the namespace."""
+    with Cluster(options, "move-history", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        tool("policy", "set", "default", "keep=1h")
+        job = client.reserve_job(client.put(b"order"))[0]
+        client.use("coolbeans.errors")
+        client.put(b"error %d a secret of the operator" % job)
+        client.release(job)
+        tool("move", job, "--to=slow")
+        client.bury(client.reserve_job(job)[0])
+        tool("redrive", f"--id={job}", "--to=shop/slower")
+        client.delete(client.reserve_job(job)[0])
+
+        def steps(*flags):
+            return [step["step"] for step in tool.json("show", job, *flags)["timeline"]]
+
+        until("the end in the history", PATIENCE_S, lambda: tool.json("jobs", "default", "--finished")["jobs"])
+        equal(steps(), ["put", "reserved", "error", "released", "moved", "reserved", "buried", "redriven", "reserved",
+                        "deleted"], "the timeline")
+        equal(steps("--namespace=shop"), ["redriven", "reserved", "deleted"], "the timeline in the namespace")
 
 
 def a_selection_prompts_and_skips(options):
@@ -244,7 +268,8 @@ def an_older_cluster_refuses(options):
 if __name__ == "__main__":
     p = testing.parser(__doc__)
     p.add_argument("--make", action="store_true")
-    testing.main([by_id_on_both_routes, a_selection_prompts_and_skips, policies_limit_a_new_tube,
+    testing.main([by_id_on_both_routes, the_history_follows_a_job_into_a_tube_without_keep,
+                  a_selection_prompts_and_skips, policies_limit_a_new_tube,
                   no_job_leaves_a_pause_unnoticed, pauses_of_many_origins_are_found,
                   a_dead_letter_outside_the_namespace_has_its_group,
                   a_team_learns_of_dead_letters_that_it_does_not_bury, a_backup_holds_them,

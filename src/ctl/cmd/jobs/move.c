@@ -79,7 +79,7 @@ static enum cli_exit move_selected(struct cli *cli, struct run *r, const struct 
     const struct ctl_action action = {.op = CB_OP_JOB_MOVE,
                                       .batch = {.to = o->to, .move = &r->move},
                                       .caveats = cb_buf_span(&r->caveats)};
-    return selection_act(cli, q, s, action, 0);
+    return selection_act(cli, q, &o->selection, s, action, 0);
 }
 
 static enum cli_exit run_move(struct cli *cli)
@@ -118,7 +118,7 @@ static const struct cb_option move_flags[] = {
     {CLI_OPTION(move_options, priority, "priority", STRING, "N"),
      .help = "give the jobs this priority; 0 is the most urgent"},
     {CLI_OPTION(move_options, to, "to", STRING, "TUBE"), .help = "move the jobs to this tube"},
-    {CLI_OPTION(move_options, tube, "tube", STRING, "TUBE"),
+    {CLI_OPTION(move_options, tube, "tube", STRING, "TUBE"), .is_single = true,
      .help = "the tube that has the jobs, if its name looks like an id"},
     SELECTION_WAITING_FLAGS(move_options, "only ready or delayed jobs"),
 };
