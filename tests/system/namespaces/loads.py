@@ -171,12 +171,8 @@ def refusals_change_nothing(options):
         c.operator.refuses("b" * 196, "import", binlog, "--namespace=shop", "--tube", "b" * 196)
         c.operator.refuses("--add", "import", c.binlog("other", ["a"], 1), "--namespace=w")
         c.operator.refuses("shop", "restore", "backup", "--namespace=shop")
-        (c.dir / "unusable").write_text("no certificate\n")
-        without_nodes = c.tool.using(c.via_proxy, COOLBEANS_IDENTITY=c.dir / "unusable")
-        without_nodes("import", "other", "--add", "--namespace=shop", code=1)
         with c.client() as everything:
             equal(total(everything), 2, "jobs after the refusals")
-            without_nodes("import", "other", "--add")  # falls back to the proxy
         c.operator("import", binlog, "--namespace=shop", "--tube", "a" * 195)
         equal(c.app("shop").list_tubes(), ["default", "a" * 195], "the tubes")
 

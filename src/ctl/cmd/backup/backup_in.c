@@ -170,8 +170,7 @@ const struct cli_command cmd_restore = {
     .summary = "load the jobs of a backup",
     .description = "Loads a backup's jobs, tube policies and schedules into a running cluster. "
                    "Running it again resumes an "
-                   "interrupted load, and loads no job twice, unless it warns that it uses a "
-                   "proxy. With --data-dir, creates a new "
+                   "interrupted load, and loads no job twice. With --data-dir, creates a new "
                    "cluster from the jobs instead. With --namespace, loads only that namespace of "
                    "the backup. FILE can be - for standard input.",
     .examples = "coolbeans restore jobs.backup --tube emails\n"
@@ -230,8 +229,7 @@ const struct cli_command cmd_import = {
     .most = 1,
     .summary = "load the jobs of a stopped beanstalkd",
     .description = "Loads the jobs of beanstalkd's binlog directory (-b) into a running cluster. "
-                   "Running it again resumes an interrupted load, and loads no job twice, unless "
-                   "it warns that it uses a proxy. "
+                   "Running it again resumes an interrupted load, and loads no job twice. "
                    "With --data-dir, creates a new cluster from the jobs instead. With "
                    "--namespace, loads all tubes into that namespace.",
     .examples = "coolbeans import /var/lib/beanstalkd\n"

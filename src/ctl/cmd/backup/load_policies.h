@@ -20,10 +20,8 @@ CB_MUST_USE bool load_policies(struct backup_run *r,
                                const struct ctl_targets *targets,
                                struct cb_span saved,
                                bool is_repeated);
-/* Sets `*out`, which needs cb_policies_fini, to the saved policies that the options select. */
-CB_MUST_USE bool
-load_policies_select(struct backup_run *r, struct cb_span saved, struct cb_policies *out);
-/* The same for a new cluster, with the operator's confirmation. */
+/* For a new cluster: sets `*out`, which needs cb_policies_fini, to the saved policies that the
+ * options select, with the operator's confirmation. */
 CB_MUST_USE bool
 load_policies_choose(struct backup_run *r, struct cb_span saved, struct cb_policies *out);
 
