@@ -13,6 +13,12 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_tube_name.h"
 
+struct cb_span archive_job_origin(const struct archive_job *job)
+{
+    struct cb_extras x;
+    return cb_extras_decode(job->extras, &x) ? x.origin : CB_SPAN_NULL;
+}
+
 void archive_job_uncount_edits(struct archive_job *job)
 {
     struct cb_extras x;

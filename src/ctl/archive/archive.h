@@ -37,6 +37,8 @@ struct archive_job {
     struct cb_span extras; /* valid bytes of cb_extras_put, without the unique key */
 };
 
+/* Returns the tube that a dead letter came from; empty for other jobs. */
+struct cb_span archive_job_origin(const struct archive_job *job);
 /* Takes the job's edits out of its counts, for a target that cannot store its extras. Their
  * releases would otherwise make it a retrying job. */
 void archive_job_uncount_edits(struct archive_job *job);

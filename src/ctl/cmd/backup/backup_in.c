@@ -29,7 +29,7 @@ static bool seed(struct backup_run *r, const struct survey *survey, struct cb_sp
     /* The last record lets load_check_copies recognize a later copy of the same queue. */
     uint8_t digest[sizeof(survey->digest)];
     cb_store_le(digest, survey->digest, sizeof(digest));
-    const struct survey_tube *oldest = survey_oldest_tube(survey, r->ns, &r->tubes);
+    const struct survey_subset *oldest = survey_oldest(survey, r->ns, &r->tubes);
     const struct seed_source sources[] = {
         {.id = load_schedules_source(r, survey)},
         {.id = survey_record_id(survey, NULL, 0),
@@ -74,7 +74,8 @@ static bool into_directory(struct backup_run *r, const char *verb)
     if (ok && selects_tubes(r)) {
         fprintf(stderr,
                 "warning: the new cluster does not record this load, because %s was given. To "
-                "load more of %s later, select only other tubes; otherwise these jobs "
+                "load more of %s later, select neither these tubes nor those that hold or sent "
+                "their dead letters; otherwise jobs "
                 "will exist twice.\n",
                 r->tubes.len > 0 ? "--tube" : "--namespace", r->operand);
     }
@@ -149,7 +150,7 @@ static const struct cb_option load_flags[] = {
     {CLI_OPTION(backup_run, as, "as", STRING, "NAME=HOST:PORT"),
      .help = "that node's name and gRPC address"},
     {CLI_OPTION(backup_run, tubes, "tube", LIST, "TUBE"),
-     .help = "load only this tube; implies --add; can be repeated"},
+     .help = "load only this tube and its dead letters; implies --add; can be repeated"},
     {CLI_OPTION(backup_run, add, "add", FLAG, NULL),
      .help = "load the jobs even if the cluster or the namespace has others"},
     {CLI_OPTION(backup_run, again, "again", STRING, "LABEL"),

@@ -24,11 +24,12 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
     return t->next == NULL || t->next->begin(t->next, head);
 }
 
-static bool is_wanted(struct tally *t, struct cb_span tube)
+static bool is_wanted(struct tally *t, struct cb_span tube, struct cb_span origin)
 {
     bool wanted = t->tubes->len == 0;
     for (size_t i = 0; i < t->tubes->len; i++) {
-        if (cb_span_eq(tube, cb_span_str(t->tubes->items[i]))) {
+        struct cb_span name = cb_span_str(t->tubes->items[i]);
+        if (cb_span_eq(tube, name) || (origin.len > 0 && cb_span_eq(origin, name))) {
             wanted = t->is_found[i] = true;
         }
     }
@@ -48,7 +49,7 @@ static void show_progress(struct tally *t)
 static bool on_job(struct archive_sink *s, const struct archive_job *job)
 {
     struct tally *t = CB_CONTAINER(s, struct tally, sink);
-    if (!is_wanted(t, job->tube)) {
+    if (t->tubes->len > 0 && !is_wanted(t, job->tube, archive_job_origin(job))) {
         return true;
     }
     t->jobs++;
@@ -78,7 +79,7 @@ static bool on_schedules(struct archive_sink *s, struct cb_span list)
     struct tally *t = CB_CONTAINER(s, struct tally, sink);
     struct cb_schedule one;
     for (struct cb_span rest = list; cb_schedule_take(&rest, &one).len > 0;) {
-        t->schedules += is_wanted(t, one.tube);
+        t->schedules += is_wanted(t, one.tube, CB_SPAN_NULL);
     }
     return archive_give_schedules(t->next, list);
 }

@@ -23,13 +23,15 @@ static void stored_ids_stay_the_same(void **state)
     struct tally tally;
     struct survey s;
     sample_pour(survey_sink(&s, tally_sink(&tally, &all_tubes, NULL)));
-    uint64_t mail = survey_key(cb_span_str("mail"));
+    uint64_t mail = survey_key(cb_span_str("mail"), CB_SPAN_NULL);
     assert_int_equal(mail, UINT64_C(0x3ba69ecfcd2dbc3f));
     assert_int_equal(survey_record_id(&s, NULL, 0), UINT64_C(0x5f0a312f37c78b25));
     assert_int_equal(survey_record_id(&s, "again", 1), UINT64_C(0xb2cb293fae7be92d));
     assert_int_equal(survey_namespace_key(cb_span_str("shop")), UINT64_C(0xd107bc34fc986f3a));
-    assert_int_equal(survey_tube(&s, mail)->jobs, 3);
-    assert_int_equal(survey_tube(&s, mail)->first_digest, UINT64_C(0x7e38f35db31e2f45));
+    assert_int_equal(survey_key(cb_span_str("failed"), cb_span_str("mail")),
+                     UINT64_C(0xe20675baf3aba01d));
+    assert_int_equal(survey_subset(&s, mail)->jobs, 3);
+    assert_int_equal(survey_subset(&s, mail)->first_digest, UINT64_C(0x7e38f35db31e2f45));
     survey_fini(&s);
 }
 
