@@ -19,7 +19,7 @@ def write_backup(options):
             client.use(tube)
             equal(client.put(b"%d" % job), job, "the id")
             if has_failed:
-                list(client.pipelined([b"reserve-job %d" % job, b"release %d 0 0" % job]))
+                list(client.pipelined([b"reserve-job %d" % job, b"release %d 1000 0" % job]))
         client.bury(client.reserve_job(5)[0])
         c.tool("backup", options.work / "jobs.backup", "--overwrite", c.via_nodes)
     return options.work / "jobs.backup"
