@@ -19,8 +19,8 @@ static uint64_t mix_bytes(uint64_t digest, struct cb_span bytes)
     return cb_hash_seeded(bytes.len > 0 ? (const void *)bytes.ptr : "", bytes.len, digest);
 }
 
-/* The keys of tubes and namespaces have the first of these bits, and those of dead letters have only
- * the second. No key is therefore 0 or SURVEY_ALL_TUBES. */
+/* The keys of tubes and namespaces have the first of these bits, and those of dead letters have
+ * only the second. No key is therefore 0 or SURVEY_ALL_TUBES. */
 #define TUBE_BIT UINT64_C(2)
 #define DEAD_LETTER_BIT UINT64_C(4)
 

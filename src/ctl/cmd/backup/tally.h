@@ -23,7 +23,7 @@ struct tally {
     uint64_t shown_ns;   /* when progress was; 0: there is no terminal */
 };
 
-/* No `tubes`: all of them. A dead letter is picked by its tube or its origin. `next` may be NULL. */
+/* No `tubes`: all of them. A dead letter's origin also picks it. `next` may be NULL. */
 struct archive_sink *
 tally_sink(struct tally *t, const struct cb_option_list *tubes, struct archive_sink *next);
 /* One line: "LEAD 7 jobs (5 ready, ...), 0.1 MiB of bodies". */

@@ -306,10 +306,10 @@ static void a_copy_without_origins_cannot_continue(void **state)
     struct world w = {
         .items = {{.tube = "failed", .origin = "sms"}, {.tube = "failed", .origin = "mail"}},
         .n = 2};
-    struct run mail = {.w = &w, .is_calm = true, .options.tubes = {{"mail"}, 1}};
-    assert_true(new_load(&mail, true));
+    w.tags[0] = survey_key(cb_span_str("failed"), cb_span_str("mail"));
     assert_false(new_load(&(struct run){.w = &w, .is_calm = true}, false));
-    assert_int_equal(w.position, 1);
+    assert_int_equal(w.position, 0);
+    assert_true(new_load(&(struct run){.w = &w, .is_calm = true}, true));
 }
 
 int main(void)
