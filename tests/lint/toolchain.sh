@@ -1,5 +1,5 @@
 #!/bin/bash
-# scripts/toolchain.sh chooses the right programs. They, and micromamba, are stand-ins that only print a version.
+# scripts/toolchain.sh chooses the right programs. They, and micromamba, are stand-ins that only print a version or a sysroot.
 set -euo pipefail
 scripts=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../scripts" && pwd)
 work=$(mktemp -d)
@@ -11,11 +11,14 @@ for name in bash chmod dirname basename dpkg flock ln mkdir readlink realpath rm
     ln -s "$(command -v $name)" system/
 done
 
-# program PATH VERSION
+# program PATH VERSION [SYSROOT]
 program()
 {
     mkdir -p "${1%/*}"
-    printf '#!/bin/sh\necho "%s"\n' "$2" >"$1"
+    cat >"$1" <<END
+#!/bin/sh
+[ "\$1" = -print-sysroot ] && echo "${3-}" || echo "$2"
+END
     chmod +x "$1"
 }
 
@@ -51,6 +54,19 @@ is_link cc new/gcc-16
 is_link gcc new/gcc-16
 provide gcc old # as under sudo
 is_link cc new/gcc-16
+
+# A GCC with its own sysroot is passed over, also as the link of an earlier run. What it failed to configure is reset.
+program conda/gcc 16.2.0 /conda/sysroot
+program wrapped/gcc 16.2.0 /
+ln -sf "$work/conda/gcc" clone/build/toolchain/bin/gcc
+ln -sf "$work/conda/gcc" clone/build/toolchain/bin/cc
+! provide gcc conda || { echo 'a GCC with its own sysroot was accepted' && exit 1; }
+mkdir -p clone/build/{failed,good}/CMakeFiles
+touch clone/build/{failed,good}/CMakeCache.txt clone/build/good/build.ninja
+provide gcc conda wrapped
+is_link cc wrapped/gcc
+[[ -z $(ls clone/build/failed) && -f clone/build/good/CMakeCache.txt ]] ||
+    { echo 'the failed configuration was kept, or the good one was reset' && exit 1; }
 
 # ctest is beside the target of a link, and 4.10 is later than 4.4.
 program lone/cmake 'cmake version 4.4.0'
