@@ -4,10 +4,12 @@ declare(strict_types=1);
 
 namespace Coolbeans\Laravel;
 
+use DateTimeInterface;
 use Illuminate\Broadcasting\BroadcastEvent;
 use Illuminate\Events\CallQueuedListener;
 use Illuminate\Mail\SendQueuedMailable;
 use Illuminate\Notifications\SendQueuedNotifications;
+use Illuminate\Queue\NullQueue;
 use ReflectionClass;
 
 /** Reads a property or method of a job, or of the mailable, notification, event or listener that it wraps. */
@@ -19,10 +21,17 @@ final class JobOption
         return self::read($job, $name) ?? self::ofWrapped($job, $name);
     }
 
-    /** Prefers a method's result to the copy that Laravel made at the dispatch. */
-    public static function compute(object $job, string $name): mixed
+    /** Returns the deadline that a dispatch would set now. Laravel's own rule also covers #[RetryFor]. */
+    public static function computeRetryUntil(object $job): ?int
     {
-        return self::ofWrapped($job, $name) ?? self::read($job, $name);
+        $time = self::ofWrapped($job, 'retryUntil');
+        // A listener's job has only the time of its dispatch. The listener's method needs the event, and has just run.
+        if ($job instanceof CallQueuedListener && !method_exists($job->class, 'retryUntil')) {
+            $job = self::listenerOf($job);
+        }
+        $time ??= (new NullQueue())->getJobExpiration($job);
+
+        return $time instanceof DateTimeInterface ? $time->getTimestamp() : $time;
     }
 
     private static function ofWrapped(object $job, string $name): mixed
@@ -31,13 +40,14 @@ final class JobOption
             $job instanceof SendQueuedMailable => self::read($job->mailable, $name),
             $job instanceof SendQueuedNotifications => self::read($job->notification, $name),
             $job instanceof BroadcastEvent => self::read($job->event, $name),
-            $job instanceof CallQueuedListener => self::read(
-                (new ReflectionClass($job->class))->newInstanceWithoutConstructor(), // as Laravel does
-                $name,
-                array_values($job->data),
-            ),
+            $job instanceof CallQueuedListener => self::read(self::listenerOf($job), $name, array_values($job->data)),
             default => null,
         };
+    }
+
+    private static function listenerOf(CallQueuedListener $job): object
+    {
+        return (new ReflectionClass($job->class))->newInstanceWithoutConstructor(); // as Laravel does
     }
 
     /** @param list<mixed> $arguments */

@@ -153,6 +153,43 @@ class Listener implements ShouldQueue
     }
 }
 
+#[Illuminate\Queue\Attributes\RetryFor(3600)]
+class Patient extends Task
+{
+}
+
+#[Illuminate\Queue\Attributes\RetryFor(3600)]
+class PatientLetter extends Letter
+{
+    public function send($mailer): void
+    {
+        work('letter');
+    }
+}
+
+#[Illuminate\Queue\Attributes\RetryFor(3600)]
+class PatientNotice extends Notice
+{
+    public function via(): array
+    {
+        return [self::class]; // its own channel
+    }
+
+    public function send(): void
+    {
+        work('notice');
+    }
+}
+
+#[Illuminate\Queue\Attributes\RetryFor(3600)]
+class PatientListener implements ShouldQueue
+{
+    public function handle(): void
+    {
+        work('listener');
+    }
+}
+
 class Tenant extends Illuminate\Database\Eloquent\Model
 {
     protected $attributes = ['id' => 7];
@@ -222,7 +259,7 @@ $app->singleton(ExceptionHandler::class, Handler::class);
 $app->singleton(Illuminate\Contracts\Console\Kernel::class, Kernel::class);
 $app->bind('Illuminate\Contracts\Foundation\MaintenanceMode', 'Illuminate\Foundation\FileBasedMaintenanceMode');
 Illuminate\Support\Facades\Facade::setFacadeApplication($app);
-foreach (['Filesystem', 'Database', 'Encryption', 'Cache', 'Bus', 'View'] as $part) {
+foreach (['Filesystem', 'Database', 'Encryption', 'Cache', 'Bus', 'View', 'Mail'] as $part) {
     $app->register("Illuminate\\$part\\{$part}ServiceProvider");
 }
 array_map([$app, 'register'], [

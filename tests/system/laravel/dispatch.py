@@ -37,7 +37,10 @@ def groups_reach_the_payload(options):
 def queue_names_need_not_be_strings(options):
     with application(options) as app:
         app.connection["queue"] = 7
-        app.php("""foreach ([42, Illuminate\\Support\\Str::of('mail'), null] as $name) {
+        # Newer versions of Laravel, which have resolveQueue(), themselves refuse a Stringable.
+        app.php("""$mail = method_exists(Queue::connection(), 'resolveQueue')
+                       ? 'mail' : Illuminate\\Support\\Str::of('mail');
+                   foreach ([42, $mail, null] as $name) {
                        dispatch((new Task('a'))->onQueue($name));
                        Queue::later(0, new Task('b'), '', $name);
                        Queue::bulk([new Task('c')], '', $name);
@@ -62,9 +65,17 @@ def a_moved_job_keeps_its_one_try(options):
         check(shown["priority"] == 3 and 3_500_000 < shown["left_ms"] <= 3_600_000, f"the moved job is {shown}")
         app.php(f"Queue::move({job}, priority: -1)", fails=True)
         app.php(f"Queue::move('{job}f0c9a2b-06bc', 0)", fails=True)
+        app.php(f"Queue::deleteMessage('jobs', '{job}f0c9a2b-06bc')", fails=True)
         app.php(f"Queue::move('{job}', now()->subHour())")
         equal(app.work("--tries=1"), ["run a"], "the runs")
         equal(app.php(f"echo Queue::size(), (int) Queue::move({job}, 5)"), "00", "the size, and a move after the run")
+
+
+def a_job_before_the_commit_can_be_moved(options):
+    with application(options) as app:
+        app.connection["after_commit"] = True
+        moved = app.php("echo (int) Queue::move(Queue::later(600, (new Task('a'))->beforeCommit()), 0)")
+        equal((moved, app.work()), ("1", ["run a"]), "the result, and the runs")
 
 
 def serve_windows(app, code, windows):
@@ -272,4 +283,4 @@ if __name__ == "__main__":
                   producers_reconnect, children_have_their_own_connections, a_dispatch_gives_up_before_a_worker,
                   block_for_waits_only_without_jobs, schedules_go_where_a_dispatch_goes,
                   schedules_run_a_class, queue_names_need_not_be_strings, a_moved_job_keeps_its_one_try,
-                  the_zip_is_complete])
+                  a_job_before_the_commit_can_be_moved, the_zip_is_complete])

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """With the Laravel package, a job that fails for good is buried, and a retry from either side runs it once."""
 
+import json
 import socket
 
 from cbtest import testing
@@ -77,6 +78,33 @@ def deadlines_count_afresh(options):
         job, _ = app.client.reserve_job(app.client.peek_state("delayed")[0])
         app.client.release(job)  # a kick would begin another round
         check("run l" not in app.work(HOURS=4) and app.state(job) == "buried", "the new deadline has no effect")
+
+
+def retry_for_counts_afresh(options):
+    """A Laravel without #[RetryFor] ignores the attribute, so each job has one try there."""
+    with application(options) as app:
+        has_attribute = app.php(r"""Queue::push(new Patient('job'));
+                                    (new PatientLetter)->queue(app('queue'));
+                                    Notification::route('mail', 'a@example.org')->notify(new PatientNotice);
+                                    Event::listen('shipped', PatientListener::class);
+                                    event('shipped');
+                                    echo class_exists(Illuminate\Queue\Attributes\RetryFor::class)""") == "1"
+        names = "job", "letter", "notice", "listener", "scheduled"
+        app.break_jobs(*names)
+        app.artisan("coolbeans:schedule", "a", "Patient", "scheduled", "--cron=0 0 29 2 *")
+        app.work(HOURS=2)
+        equal(len(app.rows()), 4, "the failed jobs")
+        app.artisan("queue:retry", "all")
+        app.tool("schedule", "run", "a")
+        runs = [note for note in app.work("--backoff=600", HOURS=2) if note.startswith("run ")]
+        equal(sorted(runs), sorted(f"run {name}" for name in names), "the runs after the first deadline")
+        jobs = range(1, 6)
+        equal([app.state(job) for job in jobs], ["delayed" if has_attribute else "buried"] * 5, "the jobs after a try")
+        if has_attribute:
+            for job in jobs:
+                app.client.release(app.client.reserve_job(job)[0])  # a kick would begin another round
+            app.work("--backoff=600", HOURS=4)
+            equal([app.state(job) for job in jobs], ["buried"] * 5, "the jobs after the new deadline")
 
 
 def rows_follow_their_jobs(options):
@@ -240,6 +268,70 @@ def only_buried_jobs_are_forgotten(options):
         equal((app.state(recent), app.rows()), ("gone", []), "the last job after a flush")
 
 
+# Like another package's provider, it ignores every filter, and is none of Laravel's database providers.
+CARELESS = r"""$table = (fn () => $this->rows)->call(app('queue.failer'));
+               $rows = new class ($table) extends Illuminate\Queue\Failed\NullFailedJobProvider {
+                   public function __construct(private $rows) {}
+                   public function ids($queue = null) { return array_column($this->all(), 'id'); }
+                   public function all() { return $this->rows->all(); }
+                   public function find($id) { return $this->rows->find($id); }
+                   public function forget($id) { return $this->rows->forget($id); }
+                   public function flush($hours = null, $queue = null) { $this->rows->flush(); }
+               };
+               (new Coolbeans\Laravel\FailedJobs($rows, app()))"""
+
+
+def a_flush_takes_only_its_selection(options):
+    with application(options) as app:
+        has_option = "--queue" in app.artisan("help", "queue:flush")
+
+        def flush(failer, hours, queue):
+            if has_option and failer != CARELESS:
+                app.artisan("queue:flush", *[f"--hours={hours}"] * bool(hours), *[f"--queue={queue}"] * bool(queue))
+            else:
+                app.php(f"{failer}->flush({json.dumps(hours)}, {json.dumps(queue)})")
+            return [app.state(job) for job in jobs], app.query("select queue from failed_jobs order by id")
+
+        own = "app('queue.failer')"
+        for app.env["FAILER"], failer in ("database-uuids", own), ("database", own), ("database-uuids", CARELESS):
+            app.break_jobs("a")
+            jobs = app.php("foreach ([7, 7, '07'] as $q) { echo Queue::pushOn($q, new Task('a')), ' '; }").split()
+            app.work("--queue=7,07")
+            app.query("""insert into failed_jobs (uuid, connection, queue, payload, failed_at) values
+                         ('a', 'redis', '7', '{}', '2000-01-01'), ('b', 'redis', 'other', '{}', '2000-01-01')""")
+            app.query(f"""update failed_jobs set failed_at = '2000-01-01'
+                          where payload ->> '$.coolbeans.id' in ({jobs[0]}, {jobs[2]})""")
+            equal(flush(failer, 1, 7), (["gone", "buried", "buried"], ["7", "07", "other"]), "after both filters")
+            equal(flush(failer, None, "7"), (["gone", "gone", "buried"], ["07", "other"]), "after a flush of one queue")
+            app.query("update failed_jobs set failed_at = datetime() where queue = '07'")
+            if failer != CARELESS:
+                equal(flush(failer, 1.5, None), (["gone", "gone", "buried"], ["07"]), "after a flush by age alone")
+                equal(flush(failer, 0.5, None)[0][2], "buried", "a job that is younger than half an hour")
+            equal(flush(failer, None, None), (["gone"] * 3, []), "after a flush of all")
+
+
+def a_refused_call_deletes_nothing(options):
+    code = r"""$failer = app('queue.failer');
+               [$row] = $failer->all();
+               $dynamo = new class ($row) extends Illuminate\Queue\Failed\DynamoDbFailedJobProvider {
+                   public function __construct(private $row) {}
+                   public function all() { return [$this->row]; }
+                   public function find($id) { return $this->row; }
+               };
+               foreach ([fn () => $failer->flush(null, null, 'new'), fn () => $failer->flush(connection: 'new'),
+                         fn () => $failer->flush(null, ''), fn () => $failer->flush('1d'), fn () => $failer->flush(''),
+                         fn () => $failer->prune(now()->addDay(), 'new'), fn () => $failer->forget($row->id, false),
+                         fn () => (new Coolbeans\Laravel\FailedJobs($dynamo, app()))->flush()] as $call) {
+                   try { $call(); echo 'done '; } catch (Exception $e) { echo $e::class, ' '; }
+               }"""
+    with application(options) as app:
+        [job] = app.fail("a")
+        equal(app.php(code).split(), ["InvalidArgumentException"] * 7 + ["Exception"], "the results")
+        equal((app.state(job), len(app.rows())), ("buried", 1), "the job and its rows")
+        app.php("app('queue.failer')->flush(null, null, null)")
+        equal((app.state(job), app.rows()), ("gone", []), "the job and its rows, if the unknown option is not given")
+
+
 def reused_ids_are_left_alone(options):
     with application(options) as app:
         jobs = app.fail("forgotten", "retried")
@@ -381,4 +473,5 @@ if __name__ == "__main__":
                   only_buried_jobs_are_forgotten, reused_ids_are_left_alone,
                   racing_retries_run_once, a_slow_retry_keeps_the_next_failure, a_kick_overtakes_the_row,
                   a_refused_replacement_overtakes_the_worker, workers_outlive_their_connections, a_timeout_buries,
-                  a_stopped_worker_returns_its_job, an_invalid_row_changes_nothing, namespaces_need_read])
+                  a_stopped_worker_returns_its_job, an_invalid_row_changes_nothing, namespaces_need_read,
+                  retry_for_counts_afresh, a_flush_takes_only_its_selection, a_refused_call_deletes_nothing])
