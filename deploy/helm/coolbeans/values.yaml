@@ -50,6 +50,9 @@ node:
 
 proxy:
   replicas: 2
+  # required: who may use the clients' ports, which have no authentication. Either a list of NetworkPolicy peers, such as
+  # [{podSelector: {matchLabels: {queue: client}}}], or off if you have your own policy.
+  networkPolicy: ""
   # Options of coolbeans-proxy, such as {max-job-size: 1048576}.
   options: {}
   # Ports that each serve one coolbeans namespace, such as [{name: shop, port: 11310, may: put+read, maxClients: 500, putRate: 1000}].

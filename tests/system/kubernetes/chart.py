@@ -11,6 +11,8 @@ from cbtest.testing import check
 
 CHART = ROOT / "deploy/helm/coolbeans"
 NAME = "q-coolbeans"  # of the release `q`
+PEER = {"podSelector": {"matchLabels": {"queue": "client"}}}
+CLIENTS = "proxy.networkPolicy[0].podSelector.matchLabels.queue=client"
 IMAGE = "image.repository=IMAGE"
 EVERYTHING = "backup.enabled=true,backup.claimName=backups,serviceMonitor.enabled=true"
 
@@ -22,16 +24,16 @@ def need(program):
         testing.skip(f"{program} is missing; see scripts/kubernetes-tools --help")
 
 
-def template(*settings, release="q"):
+def template(*settings, release="q", values=f"proxy: {{networkPolicy: [{PEER}]}}"):
     """Runs `helm template`, and returns the CompletedProcess."""
     flags = [f"--set={setting}" for setting in settings]
-    return subprocess.run(["helm", "template", release, CHART, "--namespace=queue", "--kube-version=1.29.0", *flags],
-                          capture_output=True, text=True, check=False)
+    return subprocess.run(["helm", "template", release, CHART, "--namespace=queue", "--kube-version=1.29.0",
+                           "--values=-", *flags], input=values, capture_output=True, text=True, check=False)
 
 
-def render(*settings):
+def render(*settings, **how):
     """Returns {(kind, name): object}."""
-    done = template(IMAGE, *settings)
+    done = template(IMAGE, *settings, **how)
     check(done.returncode == 0, done.stderr)
     return {(o["kind"], o["metadata"]["name"]): o for o in yaml.safe_load_all(done.stdout) if o}
 

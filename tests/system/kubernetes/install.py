@@ -78,7 +78,10 @@ def install_and_upgrade(net):
              "helm upgrade q coolbeans-99.0.0.tgz --no-hooks --reset-then-reuse-values")
     code, output = api.run(f"helm upgrade q {chart.CHART} --no-hooks --set {IMAGE}")
     check(code != 0 and "tls.source is not set" in output, f"an upgrade that forgot the values: {output}")
-    api.must(f"helm install {'r' * 35} {chart.CHART} --set {IMAGE},tls.source=cert-manager,{chart.EVERYTHING}")
+    code, output = api.run(f"helm upgrade q {chart.CHART} --no-hooks --set {IMAGE},tls.source=cert-manager")
+    check(code != 0 and "proxy.networkPolicy is not set" in output, f"an upgrade without the peers: {output}")
+    api.must(f"helm install {'r' * 35} {chart.CHART} --set {IMAGE},tls.source=cert-manager,{chart.EVERYTHING},"
+             "proxy.networkPolicy=off")
     has_pods(api, "r" * 35, 5)
 
     api.must("helm uninstall q")

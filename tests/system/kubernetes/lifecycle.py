@@ -327,7 +327,8 @@ def from_insecure_to_tls(net):
     api = ControlPlane(net)
     with Kubelet(net, api, DNS_LAG_S) as kubelet:
         r = Release(api, kubelet)
-        api.must(f"helm install q deploy/helm/coolbeans --wait {SHORTER} --set {IMAGE},tls.source=insecure")
+        api.must(f"helm install q deploy/helm/coolbeans --wait {SHORTER} --set {IMAGE},tls.source=insecure,"
+                 "proxy.networkPolicy=off")
         r.healthy(3)
         with r.under_load(net.seed) as measure:
             measure(turn_on_tls)

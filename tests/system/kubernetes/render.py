@@ -26,6 +26,10 @@ REJECTED = {
     "node.resources.limits.memory=512m": "memory",  # a Kubernetes quantity of half a byte
     "podSecurityContext.runAsUser=0": "runAsUser",
     "tls.source=": "tls.source is not set",
+    "proxy.networkPolicy=": "proxy.networkPolicy is not set",
+    "proxy.networkPolicy=null": "proxy.networkPolicy is not set",
+    "proxy.networkPolicy=true": "networkPolicy",
+    "proxy.networkPolicy[0].podSelector.matchLabel.a=b": "matchLabel",  # it would select every pod
     "tls.secrets.node=one,tls.secrets.proxy=one": "one Secret for two roles",
     "backup.enabled=true": "backup.claimName is not set",
     "dashboard.enabled=true": "dashboard.secretName",
@@ -43,6 +47,40 @@ def bad_values(_net):
     for setting, message in REJECTED.items():
         done = chart.template(IMAGE, "tls.source=secret", setting)
         check(done.returncode != 0 and message in done.stderr, f"{setting}: exit {done.returncode}: {done.stderr}")
+
+
+def who_may_connect(_net):
+    """No network plugin runs here, so this applies the policy's rules to pods of the release's namespace."""
+    def selects(selector, labels):
+        return selector["matchLabels"].items() <= labels.items()
+
+    def open_ports(policy, labels):
+        return {port["port"] for rule in policy["ingress"] for port in rule["ports"]
+                if not rule.get("from") or any(selects(peer["podSelector"], labels) for peer in rule["from"])}
+
+    def pod_labels(o):
+        return o["spec"].get("jobTemplate", o)["spec"]["template"]["metadata"]["labels"]
+
+    client, key = chart.PEER["podSelector"]["matchLabels"], ("NetworkPolicy", f"{NAME}-proxy")
+    for settings, ports in ((SHOP,), {11310}), ((chart.EVERYTHING,), {11300}), (
+            (SHOP, DASHBOARD, chart.EVERYTHING, "proxy.allNamespacesPort=true"), {11300, 11310}):
+        objects = chart.render("tls.source=secret", *settings)
+        policy = objects[key]["spec"]
+        pods = {name: pod_labels(o) for (kind, name), o in objects.items()
+                if kind in ("Deployment", "StatefulSet", "Job", "CronJob")}
+        equal([name for name in pods if selects(policy["podSelector"], pods[name])], [key[1]], "the isolated pods")
+        equal(policy["policyTypes"], ["Ingress"], "the directions")
+        for labels in client, *pods.values():
+            equal(open_ports(policy, labels), ports | {11304}, f"the ports for {labels}")
+        for labels in {}, pods[NAME] | {"app.kubernetes.io/instance": "other"}:
+            equal(open_ports(policy, labels), {11304}, f"the ports for {labels}")
+
+    nobody = chart.render("tls.source=secret", values="proxy: {networkPolicy: []}")[key]["spec"]
+    equal(open_ports(nobody, client), {11304}, "the ports with an empty list")
+    for off in "off", "'off'":
+        check(key not in chart.render("tls.source=secret", values=f"proxy: {{networkPolicy: {off}}}"), off)
+    done = chart.template(IMAGE, "tls.source=secret", values="")
+    check(done.returncode != 0 and "proxy.networkPolicy" in done.stderr, f"it has a default: {done.stderr}")
 
 
 def durations(_net):
@@ -195,5 +233,5 @@ def a_certificate_that_the_check_cannot_use(net):
 
 
 chart.need("helm")
-lab.main([bad_values, durations, every_option_can_be_set, versions, bootstrap,
+lab.main([bad_values, who_may_connect, durations, every_option_can_be_set, versions, bootstrap,
           a_changed_job_has_a_new_name, shrinking_while_no_member_replies, a_certificate_that_the_check_cannot_use])

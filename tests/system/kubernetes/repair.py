@@ -30,7 +30,7 @@ def after_a_wrong_image(net):
     with Kubelet(net, api, 0) as kubelet:
         kubelet.site.missing_images = {"first"}
         api.must("helm install q deploy/helm/coolbeans "
-                 "--set image.repository=first,tls.source=insecure,node.readyDelaySeconds=1")
+                 "--set image.repository=first,tls.source=insecure,node.readyDelaySeconds=1,proxy.networkPolicy=off")
         until("the pods exist", 120, lambda: set(NODES) <= set(api.list("pods")), 0.5)
         with repair(api, kubelet) as client:
             job = client.put(b"job")
@@ -48,8 +48,8 @@ def applied_again(net):
     api = ControlPlane(net)
     for tag in "one", "one", "two":
         manual.follow(RENDERED, api.run, replace={"=IMAGE": f"=IMAGE,image.tag={tag}"})
-        api.must(f"helm template r deploy/helm/coolbeans --set {chart.IMAGE},image.tag={tag},tls.source=secret |"
-                 "kubectl apply -f -")  # with the hook
+        api.must(f"helm template r deploy/helm/coolbeans --set {chart.IMAGE},image.tag={tag},tls.source=secret "
+                 f"--set '{chart.CLIENTS}' | kubectl apply -f -")  # with the hook
     image = api.must(f"kubectl get statefulset {NAME} -o jsonpath={{.spec.template.spec.containers[0].image}}")
     equal(image, "IMAGE:two", "the image")
     manual.check_all_run(section=RENDERED)

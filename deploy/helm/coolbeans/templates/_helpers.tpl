@@ -8,6 +8,11 @@
 {{ include "coolbeans.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* Not empty if the proxies serve port 11300 to other pods. */}}
+{{- define "coolbeans.hasOrdinaryPort" -}}
+{{ if or (not .Values.proxy.namespaces) .Values.proxy.allNamespacesPort }}yes{{ end }}
+{{- end }}
+
 {{/* The templates from here on take (list $ ARGUMENT). */}}
 
 {{- define "coolbeans.selector" -}}

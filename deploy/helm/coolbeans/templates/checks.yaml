@@ -6,6 +6,9 @@
 {{- if not .Values.tls.source }}
 {{- fail "tls.source is not set. Choose cert-manager, secret, or insecure if every pod that reaches the nodes is trusted" }}
 {{- end }}
+{{- if has .Values.proxy.networkPolicy (list "" nil) }}
+{{- fail "proxy.networkPolicy is not set. The clients' ports have no authentication, so list who may use them, as in --set 'proxy.networkPolicy[0].podSelector.matchLabels.queue=client'. If you have your own policy, add --set proxy.networkPolicy=off" }}
+{{- end }}
 {{- if or (gt (len $name) 45) (not (regexMatch "^[a-z][-a-z0-9]*$" $name)) }}
 {{- fail (printf "%s is not a valid prefix for the names of Services and CronJobs. Choose a release name of at most 35 characters that starts with a letter and has no dot" $name) }}
 {{- end }}
@@ -27,7 +30,7 @@
 {{- $ports = append $ports (int .port) }}
 {{- end }}
 {{- if and .Values.proxy.namespaces (.Values.dashboard).enabled (not .Values.proxy.allNamespacesPort) }}
-{{- fail "The dashboard needs port 11300, which sees all namespaces. Set proxy.allNamespacesPort, and restrict that port with a NetworkPolicy" }}
+{{- fail "The dashboard needs port 11300, which sees all namespaces. Set proxy.allNamespacesPort, which opens it to the peers of proxy.networkPolicy too" }}
 {{- end }}
 {{- if and .Values.backup.enabled (not .Values.backup.claimName) }}
 {{- fail "backup.claimName is not set. Create a PersistentVolumeClaim for the backups, and add --set backup.claimName=NAME" }}

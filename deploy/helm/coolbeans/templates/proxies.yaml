@@ -1,7 +1,7 @@
 {{- $name := include "coolbeans.name" . }}
 {{- $selector := include "coolbeans.selector" (list $ "proxy") }}
 {{- $labels := include "coolbeans.labels" (list $ "proxy") }}
-{{- $hasOrdinaryPort := or (not .Values.proxy.namespaces) .Values.proxy.allNamespacesPort }}
+{{- $hasOrdinaryPort := include "coolbeans.hasOrdinaryPort" . }}
 # The beanstalkd port has no authentication, so the chart never exposes it outside Kubernetes.
 apiVersion: v1
 kind: Service
@@ -68,10 +68,8 @@ spec:
             - --name=$(POD_NAME)
             - --nodes=$(NODES)
             - --http=:11304
-            {{- if .Values.proxy.namespaces }}
             {{- /* On loopback it still serves the tool, through kubectl exec or port-forward. */}}
             - --listen={{ if $hasOrdinaryPort }}[::]{{ else }}127.0.0.1{{ end }}:11300
-            {{- end }}
             {{- range .Values.proxy.namespaces }}
             - --namespace={{ .name }}=[::]:{{ .port }}{{ with .may }},may={{ . }}{{ end }}{{ with .maxClients }},max-clients={{ . }}{{ end }}{{ with .putRate }},put-rate={{ . }}{{ end }}
             {{- end }}
