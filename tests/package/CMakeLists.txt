@@ -18,3 +18,4 @@ cb_add_test(package_image_quick e2e 300 ${CB_PYTHON} ${here}/image.py --bin ${CM
 set_tests_properties(package_image_quick PROPERTIES ENVIRONMENT "${CB_TEST_ENVIRONMENT}")
 
 cb_add_test(beanstalkd_defaults unit 60 ${here}/defaults.sh)
+cb_add_test(package_old_default unit 60 ${here}/old_default.sh)
