@@ -26,6 +26,8 @@ COPY deploy/container/bin/ /usr/bin/
 RUN cd /usr/bin && chmod 755 beanstalkd coolbeans-entrypoint coolbeans-healthcheck
 
 ENV COOLBEANS_DATA_DIR=/data
+# Clients are outside the container. A variable also reaches a command that replaces the entry point.
+ENV COOLBEANS_DEFAULT_LISTEN=::
 USER 999:999
 VOLUME /data
 EXPOSE 11300

@@ -80,6 +80,7 @@ static struct proxy_listen_config listeners_of(const struct proxy_options *o)
         .n_plain = o->listen.len,
         .namespaces = o->namespaces,
         .n_namespaces = o->namespaces_given.len,
+        .default_address = o->has_default_address ? &o->default_address : NULL,
         .default_port = (uint16_t)o->port,
     };
 }

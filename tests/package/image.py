@@ -85,14 +85,14 @@ class Engine:
             path.chmod(model.st_mode)
         return path
 
-    def run(self, name, host, command=None, volumes=(), user=None, environment=()):
+    def run(self, name, host, command=None, volumes=(), user=None, environment=(), skips_entry_point=False):
         named = {**{target: f"anonymous-{name}" for target in self.config["Volumes"]},
                  **dict(reversed(volume.split(":")) for volume in volumes)}
         mounts = [*self.mounts.items(), *((self.volume(volume, target), target) for target, volume in named.items())]
         self.users[name] = user or self.config["User"]
         self.c.spawn(name, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", RUNTIME, "sh",
                      self.root, self.users[name], *(path for pair in mounts for path in pair), "--", *CLEAN_ENV,
-                     *self.config["Env"], *environment, *self.config["Entrypoint"],
+                     *self.config["Env"], *environment, *([] if skips_entry_point else self.config["Entrypoint"]),
                      *(shlex.split(command) if command else self.config["Cmd"]), host=host)
 
     def first_process(self, name):
@@ -181,6 +181,25 @@ def replaces_a_beanstalkd_image(net):
     manual.check_all_run(section="#replace-")
 
 
+def other_hosts_reach_it_by_default(net):
+    """Kubernetes's `command:` skips the entry point."""
+    engine = Engine(net, "default")
+    for number, (command, skips_entry_point, is_open) in enumerate([
+            (None, False, True), ("-b /data", False, True), ("beanstalkd -p 11300", False, True),
+            ("coolbeans serve", True, True), ("env -u COOLBEANS_DEFAULT_LISTEN beanstalkd -p 11300", True, True),
+            ("beanstalkd -l 127.0.0.1", True, False)]):
+        name, host = f"queue{number}", net.host(11 + number)
+        engine.run(name, host, command, skips_entry_point=skips_entry_point)
+        engine.c.wait_for_line(name, "serve.ready")
+        with socket.socket() as probe:
+            equal(probe.connect_ex((host.address, 11300)) == 0, is_open, f"whether '{command}' accepts another host")
+        if is_open:
+            with connect(f"{host.address}:11300") as client:
+                equal(client.put(b"job"), 1, f"the first id of '{command}'")
+        engine.stop(name)
+    engine.c.end(False)
+
+
 def publish(host, mapping):
     """Forwards ADDRESS:PORT:PORT to the container's own address, as the proxy behind Docker's -p does."""
     address, outer, inner = mapping.split(":")
@@ -203,10 +222,13 @@ def publish(host, mapping):
 
 def the_dashboard_opens_on_the_host(net):
     engine, host = Engine(net, "dashboard"), net.host(11)
-    engine.run("queue", host)
+    docker_run = re.search(r"docker run .*", (ROOT / "README.md").read_text())[0]
+    volumes = re.findall(r" -v (\S+)", docker_run)
+    equal([volume.split(":")[1] for volume in volumes], list(engine.config["Volumes"]), "the README's named volumes")
+    engine.run("queue", host, volumes=volumes)
     until("a healthy container", 60, lambda: engine.health("queue") == 0)
     engine.output("queue", "coolbeans", "put", "invoices", "hello")
-    for mapping in re.findall(r" -p (\S+)", re.search(r"docker run .*", (ROOT / "README.md").read_text())[0]):
+    for mapping in re.findall(r" -p (\S+)", docker_run):
         publish(host, mapping)
 
     def start(name, command):
@@ -278,5 +300,6 @@ if __name__ == "__main__":
     parser.add_argument("--config", type=pathlib.Path, help="the output of 'buildah inspect' for that image")
     parser.add_argument("--jobs", type=int, default=100, help="the number of jobs in beanstalkd's binlog")
     OPTIONS = testing.parse(parser)
-    TESTS = replaces_a_beanstalkd_image, the_dashboard_opens_on_the_host, the_compose_file_survives_a_reboot
+    TESTS = (replaces_a_beanstalkd_image, other_hosts_reach_it_by_default, the_dashboard_opens_on_the_host,
+             the_compose_file_survives_a_reboot)
     testing.main([lab.in_a_net(test) for test in TESTS], OPTIONS)

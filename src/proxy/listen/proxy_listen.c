@@ -10,6 +10,7 @@
 
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_listen_default.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 
@@ -78,10 +79,26 @@ static void want(struct proxy_ports *ports,
     (void)add(ports, port);
 }
 
+static void want_default(struct proxy_ports *ports, const struct proxy_listen_config *o)
+{
+    if (o->default_address != NULL) {
+        want(ports, o->default_address, false, NULL);
+        return;
+    }
+    char text[CB_ADDRESS_MAX];
+    struct proxy_port port = {
+        .address = {.kind = CB_ADDR_IPV4, .host = "127.0.0.1", .port = o->default_port},
+        .is_loopback = true};
+    /* With the key of "-l 127.0.0.1", either would take the other's stored sockets. */
+    (void)snprintf(text, sizeof text, "loopback %u", o->default_port);
+    port.server.key = key_of(&port, text);
+    (void)add(ports, port);
+    cb_listen_log_loopback();
+}
+
 static void
 want_ordinary(struct proxy_ports *ports, const struct proxy_listen_config *o, int n_activated)
 {
-    const struct cb_addr any = {.kind = CB_ADDR_IPV6, .host = "::", .port = o->default_port};
     if (n_activated > 0 && o->n_plain > 0) {
         cb_log(CB_LOG_WARN, "proxy.listen_ignored",
                "reason=\"-l and -p have no effect: the service manager handed over %d sockets\"",
@@ -91,7 +108,7 @@ want_ordinary(struct proxy_ports *ports, const struct proxy_listen_config *o, in
         want(ports, &o->addresses[i], i >= o->n_plain, NULL);
     }
     if (n_activated == 0 && o->n_addresses == 0 && o->n_namespaces == 0) {
-        want(ports, &any, false, NULL);
+        want_default(ports, o);
     }
 }
 
@@ -180,11 +197,18 @@ static bool has_same_port(const struct cb_addr *a, const struct cb_addr *b)
     return a->port == b->port && (a->port != 0 || strcmp(a->host, b->host) == 0);
 }
 
+static enum cb_listen_result bind_port(struct proxy_port *port, struct cb_buf *error)
+{
+    if (port->is_loopback) {
+        return cb_listen_open_loopback(&port->sockets, port->address.port, SERVER_BACKLOG, error);
+    }
+    return cb_listen_open(&port->sockets, &port->address, SERVER_BACKLOG, error);
+}
+
 static bool bind_missing(struct proxy_listen *p, struct cb_buf *error)
 {
     for (struct proxy_port *port = p->next.items; port < end(&p->next); port++) {
-        if (port->sockets.count > 0 ||
-            cb_listen_open(&port->sockets, &port->address, SERVER_BACKLOG, error) == CB_LISTEN_OK) {
+        if (port->sockets.count > 0 || bind_port(port, error) == CB_LISTEN_OK) {
             continue;
         }
         for (struct proxy_port *old = p->ports.items; old < end(&p->ports); old++) {
@@ -373,7 +397,7 @@ static void reuse_sockets(struct proxy_listen *p, struct proxy_port *port, enum 
 }
 
 /* Returns false if the next start would open or close the default listener, which sees all
- * namespaces and is on all addresses. An operator who edits one line may not expect that. */
+ * namespaces. An operator who edits one line may not expect that. */
 static bool keeps_default(const struct proxy_listen *p, const struct proxy_listen_config *o)
 {
     bool had_namespaces = false;
@@ -391,8 +415,8 @@ bool proxy_listen_prepare(struct proxy_listen *p,
                           struct cb_buf *error)
 {
     if (!keeps_default(p, o)) {
-        return CB_FAIL(error, "without --listen, the first --namespace closes the listener on "
-                              "all addresses, and removing the last one opens it: set --listen, "
+        return CB_FAIL(error, "without --listen, the first --namespace closes the default "
+                              "listener, and removing the last one opens it: set --listen, "
                               "or restart the proxy");
     }
     if (!plan(p, o, error)) {

@@ -22,6 +22,7 @@ struct proxy_port {
     struct cb_listen sockets;
     bool is_inherited; /* from a socket unit, or from `coolbeans serve` */
     bool is_namespace;
+    bool is_loopback; /* the default: `address` is 127.0.0.1, and it also has a socket on ::1 */
     bool is_tls;
     bool is_served; /* the server has its sockets */
     bool is_stored; /* under the present key */
@@ -38,7 +39,8 @@ struct proxy_listen_config {
     size_t n_plain; /* the addresses after these use TLS */
     const struct proxy_namespace *namespaces;
     size_t n_namespaces;
-    uint16_t default_port; /* used when there is no address */
+    const struct cb_addr *default_address; /* used when there is no address; NULL: loopback */
+    uint16_t default_port;
 };
 
 struct proxy_listen {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_listen_default.h"
 #include "common/tls/tls_options.h"
 
 #define CONFIG_FILE "proxy.conf"
@@ -49,7 +50,8 @@ static const struct cb_option table[] = {
      .kind = CB_OPTION_LIST,
      .arg = "ADDR",
      .offset = AT(listen),
-     .help = "listen on ADDR, ADDR:PORT or unix:PATH; may be repeated (default all addresses)"},
+     .help = "listen on ADDR, ADDR:PORT or unix:PATH, or on all addresses with ::; may be repeated "
+             "(default: 127.0.0.1 and ::1)"},
     {.long_name = "listen-tls",
      .kind = CB_OPTION_LIST,
      .arg = "ADDR",
@@ -230,23 +232,37 @@ static void set_families(struct proxy_options *o)
 }
 
 /* ADDR:PORT, else ADDR with the port of -p. */
+static bool parse_listener(const struct proxy_options *o,
+                           const char *source,
+                           const char *text,
+                           struct cb_addr *out,
+                           struct cb_buf *error)
+{
+    enum cb_addr_result r = cb_addr_from_host(out, text, (uint16_t)o->port);
+    if (r != CB_ADDR_OK) {
+        r = cb_addr_parse(out, text);
+    }
+    if (r != CB_ADDR_OK) {
+        return CB_FAIL(error, "%s: '%s': %s", source, text, cb_addr_strerror(r));
+    }
+    return true;
+}
+
 static bool parse_listeners(struct proxy_options *o, struct cb_buf *error)
 {
     o->n_addresses = o->listen.len + o->listen_tls.len;
     for (size_t i = 0; i < o->n_addresses; i++) {
         bool is_plain = i < o->listen.len;
         const char *text = is_plain ? o->listen.items[i] : o->listen_tls.items[i - o->listen.len];
-        enum cb_addr_result r = cb_addr_from_host(&o->addresses[i], text, (uint16_t)o->port);
-        if (r != CB_ADDR_OK) {
-            r = cb_addr_parse(&o->addresses[i], text);
-        }
-        if (r != CB_ADDR_OK) {
-            return CB_FAIL(error, "%s: '%s': %s", is_plain ? "-l" : "--listen-tls", text,
-                           cb_addr_strerror(r));
+        if (!parse_listener(o, is_plain ? "-l" : "--listen-tls", text, &o->addresses[i], error)) {
+            return false;
         }
     }
     set_families(o);
-    return true;
+    const char *host = cb_listen_default_host();
+    o->has_default_address = host != NULL;
+    return host == NULL ||
+           parse_listener(o, CB_LISTEN_DEFAULT_VARIABLE, host, &o->default_address, error);
 }
 
 static bool is_same_socket(const struct cb_addr *a, const struct cb_addr *b)

@@ -29,7 +29,7 @@ struct proxy_options {
     const char *cluster_id;       /* NULL: the proxy picks its cluster */
     const char *name;             /* NULL: one that the proxy makes */
     const char *state_dir;        /* NULL: what the service manager says, if it does */
-    struct cb_option_list listen; /* all three empty: all addresses, without TLS */
+    struct cb_option_list listen; /* all three empty: the default listener, without TLS */
     struct cb_option_list listen_tls;
     struct cb_option_list namespaces_given;
     struct tls_config client_tls;
@@ -57,6 +57,8 @@ struct proxy_options {
     uint64_t cluster;                              /* of `cluster_id`, or 0 */
     struct cb_addr addresses[PROXY_ADDRESSES_MAX]; /* of `listen`, then of `listen_tls` */
     size_t n_addresses;
+    struct cb_addr default_address; /* from the environment */
+    bool has_default_address;
     struct proxy_namespace namespaces[CB_OPTION_LIST_MAX];
     bool job_size_clamped;
     bool ignores_binlog; /* some of beanstalkd's options about its log were given */

@@ -12,6 +12,7 @@ from cbtest import testing
 from cbtest.beanstalk import Client, Refused
 from cbtest.cluster import Cluster
 from cbtest.ports import free_port
+from cbtest.service import services
 from cbtest.testing import check, equal, until
 
 LARGEST = 4 << 20
@@ -74,6 +75,24 @@ def sockets_of_the_service_manager(options):
         c.stop("handed")
 
 
+def the_default_listener_survives_a_restart(options):
+    """`listen = 127.0.0.1` must not inherit its socket on ::1."""
+    with services(options) as (_, proxy):
+        port, ready = free_port(), proxy.dir / "ready"
+        addresses = [f"127.0.0.1:{port}", f"[::1]:{port}"]
+        proxy.configure(listen=[], port=port, ready_file=ready)
+        proxy.restart()
+        clients = [Client(address) for address in addresses]
+        jobs = [client.reserve_job(client.put(b"job"))[0] for client in clients]
+        proxy.restart()
+        for client, job in zip(clients, jobs):
+            client.touch(job)
+        for listen, wanted in ("127.0.0.1", addresses[:1]), ([], addresses):
+            proxy.configure(listen=listen)
+            proxy.restart()
+            equal(ready.read_text().split(), wanted, "the listeners")
+
+
 def count_rings(pid):
     count = 0
     for fd in pathlib.Path(f"/proc/{pid}/fd").iterdir():
@@ -93,4 +112,5 @@ def without_io_uring(options):
 
 
 if __name__ == "__main__":
-    testing.main([listeners, sockets_of_the_service_manager, durability_options, without_io_uring])
+    testing.main([listeners, sockets_of_the_service_manager, durability_options,
+                  the_default_listener_survives_a_restart, without_io_uring])

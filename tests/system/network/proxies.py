@@ -16,7 +16,7 @@ SOON = 5  # seconds; a session that nobody takes over ends after 30
 def proxy(c, host, nodes, state=None):
     """Without --name, and on all addresses: nothing tells it from one on another host."""
     env = {"STATE_DIRECTORY": str(host.dir / state)} if state else None
-    return c.spawn(f"proxy-{host.device}", "coolbeans-proxy", "--nodes", nodes, env=env, host=host)
+    return c.spawn(f"proxy-{host.device}", "coolbeans-proxy", "--nodes", nodes, "-l", "::", env=env, host=host)
 
 
 def client_of(host):

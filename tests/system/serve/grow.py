@@ -19,11 +19,11 @@ def grow(net, uses_tls):
         c.tool("cluster", "new", "shop", "n1=a", "n2=b", "n3=c")
         c.tool.env["COOLBEANS_IDENTITY"] = c.dir / "shop/admin.bundle"
 
-    def start(name, section):
+    def start(name, section, *more):
         line = manual.block(f"docs/operations/serve.md#{section}").text.replace("--name n1", f"--name {name}")
         line = line.replace("/var/lib/beanstalkd", shlex.quote(str(c.dir / name)))
         line = line.replace("--insecure", shlex.quote(f"--tls-cert={c.dir}/shop/{name}.bundle")) if uses_tls else line
-        serve.start(c, name, *shlex.split(line), program=(), host=hosts[name])
+        serve.start(c, name, *shlex.split(line), *more, program=(), host=hosts[name])
         return f"{hosts[name].address}:11300"
 
     def follow(section, name, **how):
@@ -37,7 +37,7 @@ def grow(net, uses_tls):
     with c.beanstalkd("n1") as client:
         jobs = {client.put(b"old"): b"old"}
     c.kill("n1")
-    with connect(start("n1", "start")) as client:
+    with connect(start("n1", "start", "-l", "::")) as client:
         jobs[client.put(b"new")] = b"new"
     follow("start", "n1", identity="none")
     c.stop("n1")

@@ -34,7 +34,7 @@ class Host:
 
     def spawn(self, cluster=CLUSTER):
         self.c.spawn(self.member, "coolbeans", "serve", "-b", self.volume, "--name", self.member, "--cluster", cluster,
-                     *self.flags, host=self.host)
+                     "-l", "::", *self.flags, host=self.host)
 
     def start(self, cluster=CLUSTER):
         before = len(self.c.lines(self.member, "serve.ready"))

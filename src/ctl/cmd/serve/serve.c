@@ -11,6 +11,7 @@
 #include "common/base/cb_stderr.h"
 #include "common/beanstalk/beanstalk.h"
 #include "common/sys/cb_file.h"
+#include "common/sys/cb_listen_default.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "common/sys/cb_sync.h"
@@ -75,15 +76,15 @@ static bool check_extra(const struct serve *s, const struct ctl_args *extra, con
 static bool check_options(struct serve *s, struct cb_addr *listen, char own[static CB_ADDRESS_MAX])
 {
     const struct serve_options *o = s->options;
-    const char *host = o->listen != NULL ? o->listen : "::";
+    const char *host = s->host != NULL ? s->host : LOOPBACK;
     enum cb_log_level level = CB_LOG_INFO;
     enum cb_addr_result r = cb_addr_from_host(listen, host, (uint16_t)o->port);
     r = r == CB_ADDR_OK ? r : cb_addr_parse(listen, host);
     s->name = o->name != NULL ? o->name : DEFAULT_NAME;
     size_t len = strlen(s->name);
     if (r != CB_ADDR_OK) {
-        cb_buf_printf(s->error, "-l: \"%s\" is not an address, a host name or unix:/ABSOLUTE/PATH",
-                      host);
+        cb_buf_printf(s->error, "%s: \"%s\" is not an address, a host name or unix:/ABSOLUTE/PATH",
+                      o->listen != NULL ? "-l" : CB_LISTEN_DEFAULT_VARIABLE, host);
     } else if (o->data_dir != NULL && o->data_dir[0] == '\0') {
         cb_buf_append_str(s->error, "-b: the path is empty");
     } else if (o->log_level != NULL && !cb_log_level_parse(o->log_level, &level)) {
@@ -105,6 +106,24 @@ static bool has_option(const char *options, const char *name)
     return options != NULL && strstr(options, name) != NULL;
 }
 
+static bool is_beanstalkd_link(const struct cli *cli)
+{
+    return strcmp(cli->command->name, CLI_BEANSTALKD) == 0;
+}
+
+/* Returns the host of the clients' listener, or NULL for loopback. */
+static const char *choose_host(const struct cli *cli, const struct serve_options *o)
+{
+    if (o->listen != NULL) {
+        return o->listen;
+    }
+    if (has_option(o->proxy_options, "--listen-tls")) {
+        return NULL; /* only the tool and --health need the port without TLS */
+    }
+    const char *host = cb_listen_default_host();
+    return host == NULL && is_beanstalkd_link(cli) ? "::" : host;
+}
+
 /* Decides whether the server is temporary. Returns a usage error, or NULL. */
 static const char *choose_lifetime(const struct cli *cli, struct serve_options *o)
 {
@@ -114,7 +133,7 @@ static const char *choose_lifetime(const struct cli *cli, struct serve_options *
             return "--temporary deletes all jobs at exit, so it cannot have -b or --cluster";
         }
         o->data_dir = o->cluster = NULL;
-    } else if (strcmp(cli->command->name, CLI_BEANSTALKD) == 0) {
+    } else if (is_beanstalkd_link(cli)) {
         o->temporary = o->data_dir == NULL && o->cluster == NULL &&
                        (of_service == NULL || of_service[0] == '\0');
     }
@@ -124,6 +143,19 @@ static const char *choose_lifetime(const struct cli *cli, struct serve_options *
 }
 
 /* ---- the steps of a start ---- */
+
+static enum cb_listen_result bind_listeners(struct serve *s, const struct cb_addr *a)
+{
+    if (s->host != NULL) {
+        return cb_listen_open(&s->supervisor.listeners, a, BACKLOG, s->error);
+    }
+    enum cb_listen_result result =
+        cb_listen_open_loopback(&s->supervisor.listeners, a->port, BACKLOG, s->error);
+    if (result == CB_LISTEN_OK) {
+        cb_listen_log_loopback();
+    }
+    return result;
+}
 
 /* Takes the sockets of systemd's socket activation, if there are any, as beanstalkd does. */
 static bool
@@ -135,7 +167,7 @@ open_listeners(struct serve *s, const struct cb_addr *a, char out[static CB_ADDR
     for (; l->count < activated; l->count++) {
         l->fds[l->count] = CB_SERVICE_FIRST_FD + (int)l->count;
     }
-    if (l->count == 0 && cb_listen_open(l, a, BACKLOG, s->error) != CB_LISTEN_OK) {
+    if (l->count == 0 && bind_listeners(s, a) != CB_LISTEN_OK) {
         return false;
     }
     if (!cb_listen_describe(l->fds[0], out)) {
@@ -391,8 +423,11 @@ static enum cli_exit serve(struct cli *cli)
     struct ctl_args *proxy = &s->supervisor.proxy.args;
     struct cb_addr listen;
     char own[CB_ADDRESS_MAX] = "";
-    *s = (struct serve){
-        .options = o, .error = &cli->error, .beanstalkd_lock = -1, .temporary_lock = -1};
+    *s = (struct serve){.options = o,
+                        .host = choose_host(cli, o),
+                        .error = &cli->error,
+                        .beanstalkd_lock = -1,
+                        .temporary_lock = -1};
     if (!supervisor_open(&s->supervisor, s->error) ||
         !ctl_args_init(node, "coolbeans-node", s->error) ||
         !ctl_args_init(proxy, "coolbeans-proxy", s->error)) {
@@ -478,7 +513,8 @@ static const struct cb_option serve_flags[] = {
     {OPTION(temporary, "temporary", FLAG, NULL), .flag_only = true,
      .help = "for tests: start empty, do not sync, and delete all jobs at exit"},
     {OPTION(listen, "listen", STRING, "ADDR"), .short_name = 'l',
-     .help = "listen for clients on ADDR or unix:PATH (default: all addresses)"},
+     .help = "listen for clients on ADDR or unix:PATH, or on all addresses with :: (default: "
+             "127.0.0.1 and ::1; all addresses in the container image)"},
     {OPTION(port, "port", NUMBER, "PORT"), .short_name = 'p', .def = "11300", .max = UINT16_MAX,
      .help = "listen for clients on PORT"},
     {OPTION(job_size_max, "max-job-size", STRING, "BYTES"), .short_name = 'z',
@@ -530,8 +566,8 @@ const struct cli_command cmd_serve = {
         "options; -f, -F, -s, -c and -n have no effect, because every change is synced before its "
         "reply. A binlog in DIR is imported once and left unchanged.\n"
         "\n"
-        "Through a link named beanstalkd, the tool runs this command. The server is then temporary "
-        "unless it has a data directory or a cluster.\n"
+        "Through a link named beanstalkd, the tool runs this command. The server then listens on "
+        "all addresses by default, and is temporary unless it has a data directory or a cluster.\n"
         "\n"
         "Environment variables set the same options: COOLBEANS_DATA_DIR for --data-dir, and so on. "
         "A flag overrides its variable.\n"
@@ -542,7 +578,7 @@ const struct cli_command cmd_serve = {
         "Exit status: 0 stopped by a signal, 1 failed, 2 invalid options, 78 the node's data is "
         "incomplete or another node's.",
     .examples = "coolbeans serve -l 127.0.0.1 -p 11300 -b /var/lib/beanstalkd\n"
-                "coolbeans serve -b data --insecure --name n1 \\\n"
+                "coolbeans serve -l :: -b data --insecure --name n1 \\\n"
                 "    --cluster n1=a:11301,n2=b:11301,n3=c:11301",
     .effect = CLI_CHANGES,
     .reads_environment = true,

@@ -34,6 +34,7 @@ struct serve {
     struct path home, node_dir; /* DIR/coolbeans and DIR/coolbeans/node */
     struct path identity;       /* DIR/coolbeans/local.pem */
     const char *name;
+    const char *host;  /* of the clients' listener; NULL: loopback */
     struct path self;  /* NAME=HOST:PORT */
     struct path nodes; /* the HOST:PORT of all members, with commas */
     unsigned n_members;
