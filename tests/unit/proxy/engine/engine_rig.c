@@ -1,5 +1,6 @@
 #include "unit/proxy/engine/engine_rig.h"
 
+#include "common/version/cb_version.h"
 #include "proxy/engine/engine_handover.h"
 
 #include <stdio.h>
@@ -104,12 +105,6 @@ static void trace_request(struct cb_buf *b, const struct wire_request *q)
     if (q->command.id != 0) {
         cb_buf_printf(b, " id=%ju", (uintmax_t)q->command.id);
     }
-    if (q->command.op == CB_OP_PUT) {
-        cb_buf_printf(b, " %u %u %u", q->command.pri, q->command.delay, q->command.ttr);
-        if (q->command.age_ns != 0) {
-            cb_buf_printf(b, " age=%jums", (uintmax_t)(q->command.age_ns / CB_NS_PER_MS));
-        }
-    }
     if (q->command.position != 0 && q->command.op >= CB_OP_PUT_TRACKED) {
         cb_buf_printf(b, " below=%ju", (uintmax_t)q->command.position);
     }
@@ -122,12 +117,17 @@ static void trace_request(struct cb_buf *b, const struct wire_request *q)
     if (q->command.body.len != 0 && q->command.body.len < 50) {
         cb_buf_printf(b, " body=%.*s", (int)q->command.body.len, (const char *)q->command.body.ptr);
     }
+    if (q->command.ttr != 0) {
+        cb_buf_printf(b, " %u %u %u", q->command.pri, q->command.delay, q->command.ttr);
+    }
+    if (q->command.age_ns != 0) {
+        cb_buf_printf(b, " age=%jums", (uintmax_t)(q->command.age_ns / CB_NS_PER_MS));
+    }
     cb_buf_append_str(b, "; ");
 }
 
-static void trace_read(const struct rig *r, struct cb_buf *b, const struct wire_read *q)
+static void trace_read(struct cb_buf *b, const struct wire_read *q)
 {
-    assert_true(r->revision > 0 || q->kind < WIRE_READ_RESERVE);
     cb_buf_printf(b, "?%ju c%ju kind=%u after=%ju; ", (uintmax_t)q->read, (uintmax_t)q->conn,
                   q->kind, (uintmax_t)q->after);
 }
@@ -158,14 +158,13 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
         cb_buf_printf(b, "closed c%ju; ", (uintmax_t)m->closed[i]);
     }
     for (uint32_t i = 0; i < m->n_reads; i++) {
-        trace_read(r, b, &m->reads[i]);
+        trace_read(b, &m->reads[i]);
         r->last_read = m->reads[i].read;
     }
     for (uint32_t i = 0; i < m->n_counts; i++) {
         cb_buf_printf(b, "+%u=%ju; ", m->counts[i].counter, (uintmax_t)m->counts[i].increment);
     }
     if (m->has_conns) {
-        assert_int_not_equal(r->revision, 0);
         cb_buf_printf(b, "conns=%ju/%ju/%ju after=%ju; ", (uintmax_t)m->conns.unopened,
                       (uintmax_t)m->conns.passed, (uintmax_t)m->conns.workers,
                       (uintmax_t)m->conns.after);
@@ -204,6 +203,8 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
 {
     struct rig *r = ctx;
     (void)text;
+    /* Otherwise a test with a wrong number would pass, because the engine ignores its message. */
+    assert_true(what != ENGINE_NOTE_BAD_MESSAGE || r->may_reject);
     if (what != ENGINE_NOTE_STREAM_ENDED && what != ENGINE_NOTE_ATTACHED) {
         cb_buf_printf(&r->trace, "note %d node=%u number=%ju\n", what, node, (uintmax_t)number);
     }
@@ -344,23 +345,27 @@ void rig_sleep(struct rig *r, uint64_t ms)
     r->now_ns = end;
 }
 
-void rig_traced(struct rig *r, const char *expected)
+const char *rig_trace(struct rig *r)
 {
     cb_buf_append(&r->trace, "", 1);
-    assert_string_equal((const char *)cb_buf_span(&r->trace).ptr, expected);
+    const char *text = (const char *)cb_buf_span(&r->trace).ptr;
     cb_buf_clear(&r->trace);
+    return text;
+}
+
+void rig_traced(struct rig *r, const char *expected)
+{
+    assert_string_equal(rig_trace(r), expected);
 }
 
 void rig_sends(struct rig *r, const char *wanted, const char *unwanted)
 {
     rig_writable(r);
     rig_flush(r);
-    cb_buf_append(&r->trace, "", 1);
-    const char *trace = (const char *)cb_buf_span(&r->trace).ptr;
+    const char *trace = rig_trace(r);
     if (strstr(trace, wanted) == NULL || strstr(trace, unwanted) != NULL) {
         fail_msg("wanted '%s' without '%s' in: %s", wanted, unwanted, trace);
     }
-    rig_forget_trace(r);
 }
 
 void rig_hand_over(struct rig *r)
@@ -392,7 +397,9 @@ void rig_attached(struct rig *r, uint64_t session, uint64_t last_request, uint64
                                                .last_result = last_result,
                                                .session_timeout_ms = RIG_TIMEOUT_MS,
                                                .term = r->term,
-                                               .revision = r->revision};
+                                               .revision = WIRE_PROTOCOL_REVISION};
+    r->reply.has_levels = true;
+    r->reply.levels = (struct wire_levels){.cluster = CB_VERSION_FEATURE_LEVEL};
 }
 
 void rig_result(
@@ -460,15 +467,15 @@ void rig_unwatched(struct rig *r, uint32_t node)
 
 void rig_start(struct rig *r)
 {
-    rig_start_with(r, 0);
+    rig_start_at(r, CB_VERSION_FEATURE_LEVEL);
 }
 
-void rig_start_with(struct rig *r, uint32_t revision)
+void rig_start_at(struct rig *r, uint32_t level)
 {
     rig_init(r);
-    r->revision = revision;
     rig_flush(r);
     rig_attached(r, 9, 0, 0);
+    r->reply.levels.cluster = level;
     rig_deliver(r, 1, 0);
     rig_writable(r); /* says that all was resent */
     rig_deliver(r, 2, 0);

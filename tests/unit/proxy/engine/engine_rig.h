@@ -48,7 +48,6 @@ struct rig {
     struct rig_client clients[RIG_CLIENTS_MAX];
     struct wire_to_proxy reply;  /* being built */
     uint64_t term;               /* of the leader that attaches; never below what was told */
-    uint32_t revision;           /* of the protocol, as that understands it */
     uint32_t node;               /* with the open stream */
     uint64_t last_seq;           /* of the last message sent */
     uint64_t last_read;          /* that was sent */
@@ -57,6 +56,7 @@ struct rig {
     uint64_t last_position;      /* of the last request */
     struct wire_backlog backlog; /* of the last message sent */
     bool is_open;
+    bool may_reject;                   /* the test expects ENGINE_NOTE_BAD_MESSAGE */
     bool hold_output;                  /* clients do not read */
     bool is_watched[ENGINE_NODES_MAX]; /* asked who leads; not in the trace */
     struct rig_reach reach[RIG_NODES];
@@ -82,13 +82,15 @@ void rig_got(struct rig *r, int i, const char *expected);
 void rig_flush(struct rig *r);
 void rig_writable(struct rig *r);
 void rig_sleep(struct rig *r, uint64_t ms);
+/* Returns the trace since the last call; valid until the engine adds to it. */
+const char *rig_trace(struct rig *r);
 /* The trace since the last call is this. */
 void rig_traced(struct rig *r, const char *expected);
 /* The next message contains `wanted`, and not `unwanted`. */
 void rig_sends(struct rig *r, const char *wanted, const char *unwanted);
 void rig_forget_trace(struct rig *r);
 
-/* Build the node's next message, then send it. */
+/* Build the node's next message, then send it. The node has the current feature level. */
 void rig_attached(struct rig *r, uint64_t session, uint64_t last_request, uint64_t last_result);
 void rig_result(
     struct rig *r, uint64_t number, uint64_t request, uint64_t conn, enum wire_outcome o);
@@ -104,9 +106,9 @@ void rig_unwatched(struct rig *r, uint32_t node);
 /* Replaces the engine by one that takes over its session and client 0. */
 void rig_hand_over(struct rig *r);
 
-/* Attached as session 9 to a fresh node of the first release, trace forgotten. */
+/* Attached as session 9 to a fresh node, trace forgotten. */
 void rig_start(struct rig *r);
-/* The same, to one that understands `revision`. */
-void rig_start_with(struct rig *r, uint32_t revision);
+/* The same in a cluster of that feature level. */
+void rig_start_at(struct rig *r, uint32_t level);
 
 #endif

@@ -9,14 +9,15 @@ static void commands_go_without_waiting(void **state)
     struct rig r;
     rig_start(&r);
     rig_connect(&r, 0);
-    rig_write(&r, 0, "use a\r\nput 1 2 3 4\r\nbody\r\ndelete 18446744073709551615\r\n");
+    rig_write(&r, 0, "put 1 2 3 4\r\nbody\r\nuse a\r\ndelete 18446744073709551615\r\n");
     rig_flush(&r);
-    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 USE tube=a; #3 c1 PUT 1 2 3 body=body; "
-                   "#4 c1 DELETE id=18446744073709551615; \n");
-    rig_result(&r, 1, 2, 1, WIRE_USING);
-    rig_result(&r, 2, 3, 1, WIRE_INSERTED);
+    rig_traced(&r, "send 3 #1 c1 CONN_SET body=default default; #2 c1 PUT_TRACKED body=body 1 2 3; "
+                   "#3 c1 USE tube=a; "
+                   "#4 c1 DELETE id=18446744073709551615; conns=0/0/0 after=4; \n");
+    rig_result(&r, 1, 2, 1, WIRE_INSERTED);
+    rig_result(&r, 2, 3, 1, WIRE_USING);
     rig_deliver(&r, 3, 3);
-    rig_got(&r, 0, "USING a\r\nINSERTED 77\r\n");
+    rig_got(&r, 0, "INSERTED 77\r\nUSING a\r\n");
     rig_result(&r, 3, 4, 1, WIRE_NOT_FOUND);
     rig_deliver(&r, 3, 4);
     rig_got(&r, 0, "NOT_FOUND\r\n");
@@ -55,10 +56,14 @@ static void every_outcome_has_its_answer(void **state)
     rig_start(&r);
     rig_connect(&r, 0);
     for (uint64_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        rig_write(&r, 0, "touch 1\r\n"); /* behind it, a tube command is a request too */
         rig_write(&r, 0, cases[i].line);
         rig_flush(&r);
-        rig_result(&r, i + 1, i + 2, 1, cases[i].outcome);
-        rig_deliver(&r, 3 + i, i + 2);
+        rig_result(&r, 2 * i + 1, 2 * i + 2, 1, WIRE_NOT_FOUND);
+        rig_deliver(&r, 3 + i, 2 * i + 2);
+        rig_got(&r, 0, "NOT_FOUND\r\n");
+        rig_result(&r, 2 * i + 2, 2 * i + 3, 1, cases[i].outcome);
+        rig_deliver(&r, 3 + i, 2 * i + 3);
         rig_got(&r, 0, cases[i].answer);
         rig_writable(&r);
     }
@@ -73,7 +78,8 @@ static void nothing_is_taken_behind_a_waiting_reserve(void **state)
     rig_connect(&r, 0);
     rig_write(&r, 0, "put 0 0 1 1\r\nx\r\nreserve\r\ndelete 77\r\nbad\r\n");
     rig_flush(&r);
-    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 PUT 0 0 1 body=x; #3 c1 RESERVE; \n");
+    rig_traced(&r, "send 3 #1 c1 CONN_SET body=default default; #2 c1 PUT_TRACKED body=x 0 0 1; #3 "
+                   "c1 RESERVE; conns=0/0/0 after=3; \n");
     rig_result(&r, 1, 2, 1, WIRE_INSERTED); /* of the put: the reserve still waits */
     rig_deliver(&r, 3, 3);
     rig_writable(&r);
@@ -97,24 +103,27 @@ static void reads_keep_their_place(void **state)
     rig_start(&r);
     rig_connect(&r, 0);
     /* The use behind the two reads waits: they must see the tube before it. */
-    rig_write(&r, 0, "use a\r\nlist-tube-used\r\nstats-job 4\r\nuse b\r\nlist-tube-used\r\n");
+    rig_write(&r, 0,
+              "touch 1\r\nuse a\r\nlist-tube-used\r\nstats-job 4\r\nuse b\r\nlist-tube-used\r\n");
     rig_flush(&r);
-    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 USE tube=a; ?1 c1 kind=9 after=2; "
-                   "?2 c1 kind=3 after=2; \n");
+    rig_traced(&r, "send 3 #1 c1 CONN_SET body=default default; #2 c1 TOUCH id=1; #3 c1 USE "
+                   "tube=a; ?1 c1 kind=9 after=3; "
+                   "?2 c1 kind=3 after=3; conns=0/0/0 after=3; \n");
     struct cb_span a = cb_span_str("a");
     struct wire_read_result *used = rig_read_result(&r, 1, true);
     used->tubes = &a;
     used->n_tubes = 1;
-    rig_result(&r, 1, 2, 1, WIRE_USING);
-    rig_deliver(&r, 3, 2);
+    rig_result(&r, 1, 2, 1, WIRE_TOUCHED);
+    rig_result(&r, 2, 3, 1, WIRE_USING);
+    rig_deliver(&r, 3, 3);
     rig_writable(&r);
     rig_traced(&r, "");
-    rig_got(&r, 0, "USING a\r\nUSING a\r\n");
+    rig_got(&r, 0, "TOUCHED\r\nUSING a\r\nUSING a\r\n");
     (void)rig_read_result(&r, 2, false);
-    rig_deliver(&r, 3, 2);
+    rig_deliver(&r, 3, 3);
     rig_flush(&r);
     rig_got(&r, 0, "NOT_FOUND\r\n");
-    rig_traced(&r, "send 4 #3 c1 USE tube=b; ?3 c1 kind=9 after=3; ack=1; \n");
+    rig_traced(&r, "send 4 ?3 c1 kind=13 after=3; +9=1; ack=2; \n");
     rig_fini(&r);
 }
 
@@ -159,19 +168,19 @@ static void lists_and_peeks(void **state)
     rig_write(&r, 0, "list-tubes\r\npeek 4\r\n");
     rig_flush(&r);
     /* Both answers may be large: the second is not asked for before the first is here. */
-    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; ?1 c1 kind=8 after=1; \n");
+    rig_traced(&r, "send 3 ?1 c1 kind=8 after=0; conns=1/0/0 after=0; \n");
     struct cb_span tubes[] = {cb_span_str("default"), cb_span_str("b")};
     struct wire_read_result *list = rig_read_result(&r, 1, true);
     list->tubes = tubes;
     list->n_tubes = 2;
-    rig_deliver(&r, 3, 1);
+    rig_deliver(&r, 3, 0);
     rig_got(&r, 0, "OK 18\r\n---\n- default\n- b\n\r\n");
     rig_writable(&r);
-    rig_traced(&r, "send 4 ?2 c1 kind=4 after=1; \n");
+    rig_traced(&r, "send 4 ?2 c1 kind=4 after=0; \n");
     struct wire_read_result *peek = rig_read_result(&r, 2, true);
     peek->id = 4;
     peek->body = cb_span_str("xyz");
-    rig_deliver(&r, 4, 1);
+    rig_deliver(&r, 4, 0);
     rig_got(&r, 0, "FOUND 4 3\r\nxyz\r\n");
     rig_fini(&r);
 }
@@ -184,7 +193,7 @@ static void list_part(struct rig *r, uint64_t read, const char *name, uint32_t b
     part->n_tubes = 1;
     part->before = before;
     part->more = more;
-    rig_deliver(r, 1, 1);
+    rig_deliver(r, 1, 0);
 }
 
 static void a_list_in_parts(void **state)
@@ -200,8 +209,8 @@ static void a_list_in_parts(void **state)
     /* Another leader begins anew. */
     rig_closed(&r, "gone", "n2:1");
     rig_flush(&r);
-    rig_attached(&r, 9, 1, 0);
-    rig_deliver(&r, 1, 1);
+    rig_attached(&r, 9, 0, 0);
+    rig_deliver(&r, 1, 0);
     rig_writable(&r);
     list_part(&r, 1, "a", 0, true);
     list_part(&r, 1, "b", 1, true);
@@ -248,7 +257,8 @@ static void own_answers_are_counted(void **state)
     rig_write(&r, 1, "put 0 0 1 3 x\r\npause-tube -a 1\r\n"); /* cmd-put, cmd-pause-tube */
     rig_write(&r, 1, "put 0 0 1 3\r\nabcdef\r\n");            /* a producer's put that fails */
     rig_flush(&r);
-    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c2 CONN_OPEN; #3 c2 PUT_REJECTED; +0=2; +21=1; \n");
+    rig_traced(&r, "send 3 #1 c2 CONN_SET body=default default; #2 c2 PUT_REJECTED; +0=2; +21=1; "
+                   "conns=1/0/0 after=2; \n");
     rig_got(&r, 1, "BAD_FORMAT\r\nBAD_FORMAT\r\nEXPECTED_CRLF\r\nUNKNOWN_COMMAND\r\n");
     rig_fini(&r);
 }
@@ -262,7 +272,8 @@ static void a_put_that_breaks_off_is_counted(void **state)
     rig_write(&r, 0, "put 0 0 1 3\r\nab");
     rig_eof(&r, 0);
     rig_flush(&r);
-    rig_traced(&r, "client 0 close flush\nsend 3 #1 c1 CONN_OPEN; #2 c1 CONN_CLOSE; +0=1; \n");
+    rig_sleep(&r, 100);
+    rig_traced(&r, "client 0 close flush\nsend 3 +0=1; conns=0/1/0 after=0; \n");
     rig_fini(&r);
 }
 
@@ -276,7 +287,8 @@ static void a_drained_proxy_takes_no_puts(void **state)
     rig_write(&r, 0, "put 0 0 1 1\r\nx\r\nput 0 0 1 1\r\nxyz\r\nput 0 0 1 65536\r\n");
     rig_got(&r, 0, "DRAINING\r\nEXPECTED_CRLF\r\nUNKNOWN_COMMAND\r\n");
     rig_flush(&r);
-    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 PUT_REJECTED; #3 c1 PUT_REJECTED; +0=1; \n");
+    rig_traced(&r, "send 3 #1 c1 CONN_SET body=default default; #2 c1 PUT_REJECTED; #3 c1 "
+                   "PUT_REJECTED; +0=1; conns=0/0/0 after=3; \n");
     rig_fini(&r);
 }
 
@@ -290,7 +302,8 @@ static void the_age_of_a_job_runs_from_its_line(void **state)
     r.now_ns += 250 * CB_NS_PER_MS;
     rig_write(&r, 0, "x\r\n");
     rig_flush(&r);
-    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 PUT 0 0 1 age=250ms body=x; \n");
+    rig_traced(&r, "send 3 #1 c1 CONN_SET body=default default; #2 c1 PUT_TRACKED body=x 0 0 1 "
+                   "age=250ms; conns=0/0/0 after=2; \n");
     rig_fini(&r);
 }
 
@@ -302,13 +315,16 @@ static void quit_closes_after_the_answers(void **state)
     rig_connect(&r, 0);
     rig_write(&r, 0, "delete 1\r\nquit\r\ndelete 2\r\n");
     rig_flush(&r);
-    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 DELETE id=1; \n");
+    rig_traced(
+        &r,
+        "send 3 #1 c1 CONN_SET body=default default; #2 c1 DELETE id=1; conns=0/0/0 after=2; \n");
     rig_result(&r, 1, 2, 1, WIRE_DELETED);
     rig_deliver(&r, 3, 2);
     rig_got(&r, 0, "DELETED\r\n");
     rig_gone(&r, 0);
     rig_writable(&r);
-    rig_traced(&r, "client 0 close flush\nsend 4 #3 c1 CONN_CLOSE; ack=1; \n");
+    rig_sleep(&r, 100);
+    rig_traced(&r, "client 0 close flush\nsend 4 closed c1; conns=0/0/0 after=2; ack=1; \n");
     rig_fini(&r);
 }
 
@@ -322,7 +338,8 @@ static void half_close_ends_a_wait_and_the_rest_is_run(void **state)
     rig_eof(&r, 0);
     rig_flush(&r);
     rig_traced(&r, "client 0 reading off\n"
-                   "send 3 #1 c1 CONN_OPEN; #2 c1 RESERVE; #3 c1 CONN_HALF_CLOSE; \n");
+                   "send 3 #1 c1 CONN_SET body=default default; #2 c1 RESERVE; #3 c1 "
+                   "CONN_HALF_CLOSE; conns=0/0/0 after=3; \n");
     rig_result(&r, 1, 2, 1, WIRE_TIMED_OUT);
     rig_deliver(&r, 3, 3);
     rig_writable(&r);
@@ -344,12 +361,13 @@ static void half_close_while_idle_closes(void **state)
     rig_write(&r, 0, "stats-job 1\r\n");
     rig_eof(&r, 0);
     rig_flush(&r);
-    rig_traced(&r, "client 0 reading off\nsend 3 #1 c1 CONN_OPEN; ?1 c1 kind=3 after=1; \n");
+    rig_traced(&r, "client 0 reading off\nsend 3 ?1 c1 kind=3 after=0; conns=1/0/0 after=0; \n");
     (void)rig_read_result(&r, 1, false);
-    rig_deliver(&r, 3, 1);
+    rig_deliver(&r, 3, 0);
     rig_got(&r, 0, "NOT_FOUND\r\n");
     rig_writable(&r);
-    rig_traced(&r, "client 0 close flush\nsend 4 #2 c1 CONN_CLOSE; \n");
+    rig_sleep(&r, 100);
+    rig_traced(&r, "client 0 close flush\nsend 4 conns=0/1/0 after=0; \n");
     rig_fini(&r);
 }
 
@@ -367,8 +385,10 @@ static void a_lost_client_is_closed_and_its_results_dropped(void **state)
     rig_result(&r, 1, 2, 1, WIRE_RESERVED);
     rig_deliver(&r, 4, 3);
     rig_connect(&r, 1);
+    rig_write(&r, 1, "touch 1\r\n");
     rig_writable(&r);
-    rig_traced(&r, "send 5 #4 c2 CONN_OPEN; ack=1; \n");
+    rig_traced(&r, "send 5 #4 c2 CONN_SET body=default default; #5 c2 TOUCH id=1; conns=0/0/0 "
+                   "after=5; ack=1; \n");
     rig_fini(&r);
 }
 
@@ -384,7 +404,7 @@ static void stats_mix_the_cluster_and_the_process(void **state)
     s->stats_kind = WIRE_STATS_ALL;
     s->stats.all.ready = 5;
     s->stats.all.counters[WIRE_CMD_PAUSE_TUBE] = 6;
-    rig_deliver(&r, 3, 1);
+    rig_deliver(&r, 3, 0);
     struct cb_buf *out = engine_client_output(r.clients[0].engine_client);
     cb_buf_append(out, "", 1);
     const char *text = (const char *)cb_buf_span(out).ptr;

@@ -1,25 +1,27 @@
 /* Proves that what changes nothing makes no request: connections that come and go or only read, and
- * reserve-with-timeout 0 where there is no job; that the leader is told of them for stats; and that
- * a node of the first release gets what it knows, also when it takes over. */
+ * reserve-with-timeout 0 where there is no job; and that the leader is told of them for stats. */
 #include "unit/proxy/engine/engine_rig.h"
 
 static void one_that_comes_and_goes_makes_no_request(void **state)
 {
     (void)state;
     struct rig r;
-    rig_start_with(&r, 1);
+    rig_start(&r);
     rig_connect(&r, 0);
     rig_flush(&r);
+    rig_sleep(&r, 100);
     rig_traced(&r, "send 3 conns=1/0/0 after=0; \n");
     rig_gone(&r, 0);
     rig_writable(&r);
+    rig_sleep(&r, 100);
     rig_traced(&r, "send 4 conns=0/1/0 after=0; \n");
     /* It is told for good beside the next request, in front of it. */
     rig_connect(&r, 1);
     rig_write(&r, 1, "delete 5\r\n");
     rig_deliver(&r, 4, 0);
     rig_writable(&r);
-    rig_traced(&r, "send 5 #1 c2 CONN_OPEN; #2 c1 CONN_OPEN; #3 c1 CONN_CLOSE; #4 c2 DELETE id=5; "
+    rig_traced(&r, "send 5 #1 c2 CONN_SET body=default default; #2 c1 CONN_OPEN; #3 c1 CONN_CLOSE; "
+                   "#4 c2 DELETE id=5; "
                    "conns=0/0/0 after=4; \n");
     rig_fini(&r);
 }
@@ -28,7 +30,7 @@ static void one_that_only_reads_makes_no_request(void **state)
 {
     (void)state;
     struct rig r;
-    rig_start_with(&r, 1);
+    rig_start(&r);
     rig_connect(&r, 0);
     rig_write(&r, 0, "peek 7\r\nquit\r\n");
     rig_flush(&r);
@@ -37,6 +39,7 @@ static void one_that_only_reads_makes_no_request(void **state)
     rig_deliver(&r, 3, 0);
     rig_got(&r, 0, "NOT_FOUND\r\n");
     rig_writable(&r);
+    rig_sleep(&r, 100);
     rig_traced(&r, "client 0 close flush\nsend 4 conns=0/1/0 after=0; \n");
     rig_fini(&r);
 }
@@ -50,7 +53,7 @@ static void a_worker_asks_whether_there_is_a_job(void **state)
 {
     (void)state;
     struct rig r;
-    rig_start_with(&r, 1);
+    rig_start(&r);
     rig_connect(&r, 0);
     rig_write(&r, 0, "reserve-with-timeout 0\r\ndelete 1\r\n");
     rig_flush(&r);
@@ -59,7 +62,9 @@ static void a_worker_asks_whether_there_is_a_job(void **state)
     rig_deliver(&r, 3, 0);
     rig_got(&r, 0, "TIMED_OUT\r\n");
     rig_writable(&r); /* what stood behind it goes now; it is a worker that has made no reserve */
-    rig_traced(&r, "send 4 #1 c1 CONN_OPEN; #2 c1 DELETE id=1; conns=0/0/1 after=2; \n");
+    rig_traced(
+        &r,
+        "send 4 #1 c1 CONN_SET body=default default; #2 c1 DELETE id=1; conns=0/0/1 after=2; \n");
     rig_result(&r, 1, 2, 1, WIRE_NOT_FOUND);
     rig_deliver(&r, 4, 2);
     rig_write(&r, 0, "reserve-with-timeout 0\r\n");
@@ -93,13 +98,13 @@ static void who_waits_makes_a_request(void **state)
 {
     (void)state;
     struct rig r;
-    rig_start_with(&r, 1);
+    rig_start(&r);
     rig_connect(&r, 0);
     rig_write(&r, 0, "reserve-with-timeout 1\r\n");
     rig_flush(&r);
-    rig_traced(&r,
-               "send 3 #1 c1 CONN_OPEN; #2 c1 RESERVE_WITH_TIMEOUT count=1; conns=0/0/0 after=2; "
-               "\n");
+    rig_traced(&r, "send 3 #1 c1 CONN_SET body=default default; #2 c1 RESERVE_WITH_TIMEOUT "
+                   "count=1; conns=0/0/0 after=2; "
+                   "\n");
     rig_fini(&r);
 }
 
@@ -107,7 +112,7 @@ static void the_end_of_input_does_not_end_what_only_looks(void **state)
 {
     (void)state;
     struct rig r;
-    rig_start_with(&r, 1);
+    rig_start(&r);
     rig_connect(&r, 0);
     rig_write(&r, 0, "reserve-with-timeout 0\r\n");
     rig_eof(&r, 0);
@@ -116,7 +121,8 @@ static void the_end_of_input_does_not_end_what_only_looks(void **state)
     answer_reserve(&r, 1, 0);
     rig_deliver(&r, 3, 0);
     rig_writable(&r);
-    rig_traced(&r, "send 4 #1 c1 CONN_OPEN; #2 c1 RESERVE_WITH_TIMEOUT; #3 c1 CONN_HALF_CLOSE; "
+    rig_traced(&r, "send 4 #1 c1 CONN_SET body=default default; #2 c1 RESERVE_WITH_TIMEOUT; #3 c1 "
+                   "CONN_HALF_CLOSE; "
                    "conns=0/0/0 after=3; \n");
     rig_result(&r, 1, 2, 1, WIRE_TIMED_OUT);
     rig_deliver(&r, 4, 3);
@@ -125,54 +131,12 @@ static void the_end_of_input_does_not_end_what_only_looks(void **state)
     rig_fini(&r);
 }
 
-static void a_node_of_the_first_release_takes_over(void **state)
-{
-    (void)state;
-    struct rig r;
-    rig_start_with(&r, 1);
-    for (int i = 0; i < 3; i++) {
-        rig_connect(&r, i);
-    }
-    rig_write(&r, 0, "reserve-with-timeout 0\r\n");
-    rig_write(&r, 1, "peek-ready\r\n");
-    rig_flush(&r);
-    rig_closed(&r, "gone", "n2:1");
-    rig_flush(&r);
-    rig_forget_trace(&r);
-    r.revision = 0;
-    rig_attached(&r, 9, 0, 0);
-    rig_deliver(&r, 1, 0);
-    rig_writable(&r);
-    rig_traced(&r, "send 2 #1 c1 CONN_OPEN; #2 c1 RESERVE_WITH_TIMEOUT; #3 c2 CONN_OPEN; "
-                   "#4 c3 CONN_OPEN; ?2 c2 kind=5 after=3; resent\n");
-    rig_result(&r, 1, 2, 1, WIRE_TIMED_OUT);
-    (void)rig_read_result(&r, 2, false);
-    rig_deliver(&r, 2, 4);
-    rig_got(&r, 0, "TIMED_OUT\r\n");
-    rig_got(&r, 1, "NOT_FOUND\r\n");
-    rig_write(&r, 0, "reserve-with-timeout 0\r\n");
-    rig_connect(&r, 3);
-    rig_writable(&r);
-    rig_traced(&r, "send 3 #5 c1 RESERVE_WITH_TIMEOUT; #6 c4 CONN_OPEN; ack=1; \n");
-    /* And one of this release after it. */
-    rig_closed(&r, "gone", "n1:1");
-    rig_flush(&r);
-    rig_forget_trace(&r);
-    r.revision = 1;
-    rig_attached(&r, 9, 6, 1);
-    rig_deliver(&r, 1, 6);
-    rig_connect(&r, 4);
-    rig_writable(&r);
-    rig_traced(&r, "send 2 conns=1/0/0 after=6; resent\n");
-    rig_fini(&r);
-}
-
 /* Otherwise stats would lack the connection until its unsent request is applied. */
 static void a_connection_is_reported_until_its_request_is_sent(void **state)
 {
     (void)state;
     struct rig r;
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_start(&r);
     r.reply.allowed_bytes = 1;
     rig_deliver(&r, r.last_seq, 0);
     rig_connect(&r, 0);
@@ -190,13 +154,10 @@ static void a_worker_that_connects_before_the_leader_is_found_is_named(void **st
     (void)state;
     struct rig r;
     rig_init(&r);
-    r.revision = WIRE_PROTOCOL_REVISION;
     rig_connect(&r, 0);
     rig_write(&r, 0, "reserve\r\n");
     rig_flush(&r);
     rig_attached(&r, 9, 0, 0);
-    r.reply.has_levels = true;
-    r.reply.levels = (struct wire_levels){.cluster = 7};
     rig_deliver(&r, 1, 0);
     rig_sends(&r, "#1 c1 CONN_SET", "CONN_OPEN");
     rig_fini(&r);
@@ -210,7 +171,6 @@ int main(void)
         cmocka_unit_test(a_worker_asks_whether_there_is_a_job),
         cmocka_unit_test(who_waits_makes_a_request),
         cmocka_unit_test(the_end_of_input_does_not_end_what_only_looks),
-        cmocka_unit_test(a_node_of_the_first_release_takes_over),
         cmocka_unit_test(a_connection_is_reported_until_its_request_is_sent),
         cmocka_unit_test(a_worker_that_connects_before_the_leader_is_found_is_named),
     };

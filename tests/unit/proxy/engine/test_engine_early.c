@@ -8,9 +8,7 @@ static uint64_t last_result;
 
 static int setup(CB_UNUSED void **state)
 {
-    rig_start_with(r, WIRE_PROTOCOL_REVISION);
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = 6};
+    rig_start(r);
     r->reply.window = 100;
     rig_deliver(r, r->last_seq, 0);
     rig_connect(r, 0);
@@ -114,8 +112,6 @@ static void a_new_leader_gets_only_the_latest_tubes(CB_UNUSED void **state)
     rig_closed(r, "not the leader", NULL);
     rig_sends(r, "attach", "#");
     rig_attached(r, 9, 0, 0);
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = 6};
     rig_deliver(r, 1, 0);
     rig_sends(r, "c2 CONN_SET body=a default a", "kind=");
 }

@@ -30,7 +30,7 @@ static bool sends_a_message(void)
 static int setup(void **state)
 {
     (void)state;
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_start(&r);
     allow(1);
     rig_connect(&r, 0);
     for (int i = 0; i < 3; i++) {
@@ -101,7 +101,7 @@ static void a_blocked_resend_is_reported_once(void **state)
     rig_sends(&r, "resent", "none");
 }
 
-static void an_older_leader_sets_no_limit(void **state)
+static void an_allowance_of_0_sets_no_limit(void **state)
 {
     (void)state;
     attach_again(0);
@@ -133,7 +133,7 @@ static void pipelines_yield_and_take_turns(void **state)
     unsigned first[4] = {0};
     unsigned later[4] = {0};
     (void)snprintf(put, sizeof(put), "put 0 0 60 1000\r\n%01000d\r\n", 0);
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_start(&r);
     for (int client = 0; client < 3; client++) {
         rig_connect(&r, client);
         for (int i = 0; i < (client < 2 ? 1000 : 1); i++) {
@@ -158,7 +158,7 @@ static void an_outage_ends_the_yielding(void **state)
     (void)state;
     char put[4100];
     (void)snprintf(put, sizeof(put), "put 0 0 60 4000\r\n%04000d\r\n", 0);
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_start(&r);
     rig_connect(&r, 0);
     while (r.clients[0].reading) {
         rig_write(&r, 0, put);
@@ -201,7 +201,7 @@ static void a_client_that_has_yielded_gets_its_turn_in_a_full_session(void **sta
 {
     (void)state;
     unsigned sent[RIG_CLIENTS_MAX + 1] = {0};
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_start(&r);
     rig_connect(&r, 0);
     put_large(1, SESSION_MIB - 1);
     rig_write(&r, 0, "put 0 0 60 5\r\nhello\r\n");
@@ -219,10 +219,7 @@ static void a_client_that_has_yielded_gets_its_turn_in_a_full_session(void **sta
 static void a_client_enters_its_namespace_in_turn_in_a_full_session(void **state)
 {
     (void)state;
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
-    r.reply.has_levels = true;
-    r.reply.levels = (struct wire_levels){.cluster = 6}; /* it has namespaces */
-    rig_deliver(&r, r.last_seq, 0);
+    rig_start(&r);
     put_large(0, SESSION_MIB + 2);
     rig_connect(&r, SESSION_MIB + 2);
     engine_client_confine(r.clients[SESSION_MIB + 2].engine_client,
@@ -236,7 +233,7 @@ static void a_full_session_takes_one_command_without_a_body_from_a_job_holder(vo
     (void)state;
     const char *const commands[] = {"touch 77\r\ndelete 77\r\n", "put 0 0 60 5\r\nhello\r\n"};
     unsigned sent[RIG_CLIENTS_MAX + 1] = {0};
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_start(&r);
     for (unsigned worker = 0; worker < 2; worker++) {
         rig_connect(&r, (int)worker);
         rig_write(&r, (int)worker, "reserve\r\n");
@@ -264,7 +261,7 @@ int main(void)
         TEST(heartbeats_continue),
         TEST(a_report_of_moving_bytes_keeps_the_limit),
         TEST(a_blocked_resend_is_reported_once),
-        TEST(an_older_leader_sets_no_limit),
+        TEST(an_allowance_of_0_sets_no_limit),
         cmocka_unit_test_teardown(pipelines_yield_and_take_turns, teardown),
         cmocka_unit_test_teardown(an_outage_ends_the_yielding, teardown),
         cmocka_unit_test_teardown(a_client_that_has_yielded_gets_its_turn_in_a_full_session,

@@ -1,4 +1,4 @@
-/* At feature level 7 a proxy reports acknowledged replies, and does not replay the past after a
+/* A proxy reports acknowledged replies, and does not replay the past after a
  * stall, a reconnect or a restart. */
 #include "proxy/engine/engine_handover.h"
 #include "unit/proxy/engine/engine_rig.h"
@@ -7,12 +7,6 @@
 #define JOB "RESERVED 77 3\r\njob\r\n"
 
 static uint64_t n_results;
-
-static void set_level(struct rig *r)
-{
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = 7};
-}
 
 /* Time passes while the proxy runs, and the leader confirms its messages. */
 static void idle(struct rig *r, uint64_t ms, uint64_t applied)
@@ -33,9 +27,7 @@ static int setup(void **state)
 {
     static struct rig r;
     n_results = 0;
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
-    set_level(&r);
-    rig_deliver(&r, 2, 0);
+    rig_start(&r);
     rig_connect(&r, 0);
     idle(&r, 6000, 0); /* the start was a gap too */
     rig_forget_trace(&r);
@@ -60,9 +52,7 @@ static void reply(struct rig *r, uint64_t request, enum wire_outcome outcome)
 static void attach(struct rig *r, uint64_t last_request)
 {
     rig_flush(r);
-    r->revision = WIRE_PROTOCOL_REVISION;
     rig_attached(r, 9, last_request, n_results + 1);
-    set_level(r);
     rig_deliver(r, 1, last_request);
     rig_sends(r, "resent", "#");
 }
@@ -284,39 +274,21 @@ static void a_close_does_not_report_a_job_that_was_confirmed_and_delivered(void 
     assert_int_equal(r->last_position, 5);
 }
 
-/* ---- handover 4 ---- */
+/* ---- handover ---- */
 
-/* Its client has waited in `reserve-with-timeout 10`, as request 2, since 106 s. */
+/* A handover of layout 5, whose gap began at 100 s. Its client has waited in
+ * `reserve-with-timeout 10`, as request 2, since 106 s. */
 static const char stored[] =
-    "\x04\x00\x00\x00\x05\x70\x72\x6f\x78\x79\x02\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x05"
+    "\x05\x00\x00\x00\x05\x70\x72\x6f\x78\x79\x02\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x05"
     "\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
     "\x09\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
     "\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
     "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x85\x0d\xb4\x18"
-    "\x00\x00\x00\x00\xe4\x0b\x54\x02\x00\x00\x00\x01\x00\x00\x00\x00\x00\x01\x01\x00\x00\x00\x00"
-    "\x02\x00\x02\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
-    "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x0f\x64\x65\x66\x61\x75\x6c\x74\x20\x64\x65\x66\x61"
-    "\x75\x6c\x74\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x80\x90\x8e\x91\xb0\x03\x00";
-
-static void a_stored_handover_keeps_the_timeout_of_a_reserve(void **state)
-{
-    struct rig *r = *state;
-    struct cb_reader in;
-    rig_fini(r);
-    rig_init(r);
-    r->now_ns = 110 * CB_NS_PER_S;
-    cb_reader_init(&in, cb_span(stored, sizeof stored - 1));
-    assert_true(engine_restore(r->engine, &in));
-    r->clients[0].engine_client = engine_client_restore(r->engine, &r->clients[0], &in);
-    assert_true(r->clients[0].engine_client != NULL && cb_reader_done(&in));
-    attach(r, 2);
-    reply(r, 2, WIRE_RESERVED);
-    rig_sends(r, "#4 c1 RESERVE_AGAIN", "CLOSE");
-    reply(r, 4, WIRE_NO_JOB);
-    rig_sends(r, "RESERVE_WITH_TIMEOUT count=6", "CLOSE");
-}
-
-/* ---- handover 5 ---- */
+    "\x00\x00\x00\x00\xe4\x0b\x54\x02\x00\x00\x00\x00\xe8\x76\x48\x17\x00\x00\x00\x01\x00\x00\x00"
+    "\x00\x00\x01\x01\x00\x00\x00\x00\x02\x00\x02\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
+    "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x0f\x64\x65\x66\x61"
+    "\x75\x6c\x74\x20\x64\x65\x66\x61\x75\x6c\x74\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x80"
+    "\x90\x8e\x91\xb0\x03\x00";
 
 static void restore_at(struct rig *r, uint64_t now_ns, struct cb_buf *saved)
 {
@@ -331,13 +303,28 @@ static void restore_at(struct rig *r, uint64_t now_ns, struct cb_buf *saved)
     cb_buf_fini(saved);
 }
 
-static void attach_at_level_10(struct rig *r, uint64_t last_request)
+static void restore_stored(struct rig *r)
+{
+    struct cb_buf saved = CB_BUF_NULL;
+    cb_buf_append(&saved, stored, sizeof stored - 1);
+    restore_at(r, 110 * CB_NS_PER_S, &saved);
+}
+
+static void a_stored_handover_keeps_the_timeout_of_a_reserve(void **state)
+{
+    struct rig *r = *state;
+    restore_stored(r);
+    attach(r, 2);
+    reply(r, 2, WIRE_RESERVED);
+    rig_sends(r, "#4 c1 RESERVE_AGAIN", "CLOSE");
+    reply(r, 4, WIRE_NO_JOB);
+    rig_sends(r, "RESERVE_WITH_TIMEOUT count=6", "CLOSE");
+}
+
+static void attach_without_results(struct rig *r, uint64_t last_request)
 {
     rig_flush(r);
-    r->revision = WIRE_PROTOCOL_REVISION;
     rig_attached(r, 9, last_request, 0);
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = 10};
     rig_deliver(r, 1, last_request);
 }
 
@@ -346,15 +333,13 @@ static void a_put_that_waited_for_a_handover_keeps_its_age(void **state)
 {
     struct rig *r = *state;
     struct cb_buf saved = CB_BUF_NULL;
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = 10};
     idle(r, 6000, 0);
     engine_quiesce(r->engine, r->now_ns);
     idle(r, 4000, 0);
     engine_save(r->engine, &saved);
     engine_client_save(r->clients[0].engine_client, CB_SPAN_NULL, &saved);
     restore_at(r, r->now_ns, &saved);
-    attach_at_level_10(r, 0);
+    attach_without_results(r, 0);
     r->clients[0].has_ended = true;
     rig_write(r, 0, PUT); /* it was in the socket */
     rig_sends(r, "PUT_LATE", "TRACKED");
@@ -363,16 +348,9 @@ static void a_put_that_waited_for_a_handover_keeps_its_age(void **state)
 
 static void a_stored_handover_keeps_the_start_of_its_gap(void **state)
 {
-    enum { SESSION_END = 126 }; /* layout 5 inserts the gap's start here */
-    static const char began[] = "\x00\xe8\x76\x48\x17\x00\x00\x00"; /* 100 s */
     struct rig *r = *state;
-    struct cb_buf saved = CB_BUF_NULL;
-    cb_put_u8(&saved, 5);
-    cb_buf_append(&saved, stored + 1, SESSION_END - 1);
-    cb_buf_append(&saved, began, sizeof began - 1);
-    cb_buf_append(&saved, stored + SESSION_END, sizeof stored - 1 - SESSION_END);
-    restore_at(r, 110 * CB_NS_PER_S, &saved);
-    attach_at_level_10(r, 2);
+    restore_stored(r);
+    attach_without_results(r, 2);
     rig_connect(r, 1);
     r->clients[1].has_ended = true;
     rig_write(r, 1, PUT);

@@ -7,13 +7,15 @@
 static struct rig rig;
 static struct rig *const r = &rig;
 
-/* Request 1 has opened the connection. */
+/* Request 1 has opened the connection, and request 2 was a rejected put, which has no result. */
 static void start(void)
 {
     rig_start(r);
     rig_connect(r, 0);
+    rig_write(r, 0, "put 0 0 1 0\r\nxx");
     rig_flush(r);
-    rig_deliver(r, 3, 1);
+    rig_got(r, 0, "EXPECTED_CRLF\r\n");
+    rig_deliver(r, 3, 2);
     rig_writable(r);
 }
 
@@ -52,17 +54,17 @@ static void a_reserve_waits_on(CB_UNUSED void **state)
     rig_write(r, 0, "delete 5\r\nreserve-with-timeout 9\r\nnonsense\r\n");
     rig_flush(r);
     engine_quiesce(r->engine, r->now_ns);
-    rig_deliver(r, 4, 3);
+    rig_deliver(r, 4, 4);
     assert_false(engine_is_quiescent(r->engine)); /* the delete is applied, but not answered */
-    rig_result(r, 1, 2, 1, WIRE_DELETED);
+    rig_result(r, 1, 3, 1, WIRE_DELETED);
     r->hold_output = true;
-    rig_deliver(r, 4, 3);
+    rig_deliver(r, 4, 4);
     hand_over("rest\r\n", RIG_CLUSTER);
     rig_flush(r);
     rig_traced(r, "open 0\nsend 1 attach=2 session=9 seen=1 random=5; \n");
-    rig_attached(r, 9, 3, 2);
-    rig_result(r, 2, 3, 1, WIRE_TIMED_OUT);
-    rig_deliver(r, 1, 3);
+    rig_attached(r, 9, 4, 2);
+    rig_result(r, 2, 4, 1, WIRE_TIMED_OUT);
+    rig_deliver(r, 1, 4);
     rig_got(r, 0, "rest\r\nDELETED\r\nTIMED_OUT\r\nUNKNOWN_COMMAND\r\n");
     rig_fini(r);
 }
@@ -76,8 +78,8 @@ static struct cb_buf trace_of_put(const char *put, size_t cut)
     hand_over("", RIG_CLUSTER);
     rig_write(r, 0, put + cut);
     rig_flush(r);
-    rig_attached(r, 9, 1, 0);
-    rig_deliver(r, 1, 1);
+    rig_attached(r, 9, 2, 0);
+    rig_deliver(r, 1, 2);
     rig_writable(r);
     cb_buf_append(&r->trace, "", 1);
     struct cb_buf trace = cb_buf_take(&r->trace);
@@ -90,7 +92,7 @@ static void a_put_may_be_cut_anywhere(CB_UNUSED void **state)
     static const char *const puts[] = {"put 1 2 3 5\r\nhello\r\n", "put 1 2 3 2\r\nabc\n"};
     for (size_t i = 0; i < 2; i++) {
         struct cb_buf whole = trace_of_put(puts[i], 0);
-        assert_non_null(strstr((const char *)cb_buf_span(&whole).ptr, "#2 c1 PUT"));
+        assert_non_null(strstr((const char *)cb_buf_span(&whole).ptr, "#4 c1 PUT"));
         for (size_t cut = 1; cut < strlen(puts[i]); cut++) {
             struct cb_buf trace = trace_of_put(puts[i], cut);
             assert_true(cb_span_eq(cb_buf_span(&trace), cb_buf_span(&whole)));
@@ -150,8 +152,8 @@ static void idle_is_who_has_given_up_its_own_job(CB_UNUSED void **state)
         rig_write(r, 0, commands[i]);
         rig_flush(r);
         assert_false(engine_client_is_idle(r->clients[0].engine_client));
-        rig_result(r, i + 1, i + 2, 1, i == 0 ? WIRE_RESERVED : WIRE_DELETED);
-        rig_deliver(r, i + 4, i + 2);
+        rig_result(r, i + 1, i + 3, 1, i == 0 ? WIRE_RESERVED : WIRE_DELETED);
+        rig_deliver(r, i + 4, i + 3);
         rig_writable(r);
         assert_int_equal(engine_client_is_idle(r->clients[0].engine_client), i == 2);
     }
@@ -188,13 +190,16 @@ static void a_worker_finishes_behind_a_withheld_reserve(CB_UNUSED void **state)
     start();
     rig_write(r, 0, "reserve\r\n");
     rig_flush(r);
-    rig_result(r, 1, 2, 1, WIRE_RESERVED);
+    rig_result(r, 1, 3, 1, WIRE_RESERVED);
     r->reply.results[0].id = 7;
-    rig_deliver(r, 4, 2);
+    rig_deliver(r, 4, 3);
     rig_writable(r);
     rig_got(r, 0, "RESERVED 7 3\r\njob\r\n");
     rig_forget_trace(r);
     withhold_jobs(0);
+    rig_sends(r, "kind=14", "#"); /* the proxy asks whether it still holds the job */
+    rig_read_result(r, r->last_read, true)->held_jobs = 1;
+    rig_deliver(r, r->last_seq, 3);
     assert_true(engine_has_jobs(r->engine));
     rig_write(r, 0, "reserve\r\nreserve-job 8\r\ndelete 7\r\n");
     rig_got(r, 0, "TIMED_OUT\r\nNOT_FOUND\r\n");
@@ -208,12 +213,12 @@ static void a_worker_with_a_job_stops_waiting_for_another(CB_UNUSED void **state
     start();
     rig_write(r, 0, "reserve\r\n");
     rig_flush(r);
-    rig_result(r, 1, 2, 1, WIRE_RESERVED);
-    rig_deliver(r, 4, 2);
+    rig_result(r, 1, 3, 1, WIRE_RESERVED);
+    rig_deliver(r, 4, 3);
     rig_write(r, 0, "reserve\r\n");
-    rig_sends(r, "#3 c1 RESERVE", "CLOSE");
+    rig_sends(r, "#4 c1 RESERVE", "CLOSE");
     withhold_jobs(0);
-    rig_sends(r, "#4 c1 CONN_HALF_CLOSE", "#5");
+    rig_sends(r, "#5 c1 CONN_HALF_CLOSE", "#6");
     assert_false(r->clients[0].close_asked);
     rig_fini(r);
 }

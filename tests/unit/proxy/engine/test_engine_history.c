@@ -3,6 +3,7 @@
  * id of the lost history reach the new one. */
 #include <stdio.h>
 
+#include "common/version/cb_version.h"
 #include "proxy/engine/engine_report.h"
 #include "unit/proxy/engine/engine_rig.h"
 
@@ -272,6 +273,7 @@ static void a_proxy_that_went_back_takes_no_earlier_result(void **state)
         rig_write(r, 0, "put 0 0 1 1\r\nx\r\n");
         rig_flush(r);
         const struct wire_position received[] = {{1, r->last_seq}, {1, r->last_seq + 1}, {2, 2}};
+        r->may_reject = ahead > 0;
         rig_closed(r, "reset", NULL);
         attach(0, TERM,
                (struct wire_attached){.session = 9,
@@ -315,6 +317,7 @@ static void a_new_leader_shows_that_another_put_had_this_number(void **state)
     finish(state);
     start(state);
     (void)send_put(11);
+    r->may_reject = true;
     assert_false(survives_failover(before_reset, 1));
     attach(1, TERM + 1, (struct wire_attached){.session = 10});
     assert_true(is_attached());
@@ -322,12 +325,14 @@ static void a_new_leader_shows_that_another_put_had_this_number(void **state)
 
 static void a_proxy_does_not_wait_for_a_result_that_it_had_acknowledged(CB_UNUSED void **state)
 {
+    r->may_reject = true;
     assert_false(survives_failover(send_put(10), 2));
 }
 
 /* Its connections would have the numbers of new clients, but other tubes. */
 static void a_session_from_after_the_snapshot_is_not_adopted(CB_UNUSED void **state)
 {
+    r->may_reject = true;
     rig_closed(r, "gone", NULL);
     attach(1, TERM + 1, (struct wire_attached){.session = 10, .last_request = 1, .tag = 1});
     assert_true(r->clients[0].close_asked && !is_attached());
@@ -351,34 +356,27 @@ static void own_tags_cost_no_session(void **state)
     }
 }
 
-static void set_level(enum cb_op op)
-{
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = cb_op_specs[op].level};
-}
-
 static void a_lower_feature_level_replaces_the_session_and_its_receipts(CB_UNUSED void **state)
 {
-    set_level(CB_OP_PUT_TRACKED);
+    r->reply.has_levels = true;
+    r->reply.levels.cluster = CB_VERSION_FEATURE_LEVEL + 1;
     rig_deliver(r, r->last_seq, 2);
     rig_write(r, 0, "put 0 0 1 1\r\nx\r\n");
     rig_flush(r);
-    rig_result(r, 2, 4, 1, WIRE_INSERTED);
+    rig_result(r, 2, 3, 1, WIRE_INSERTED);
     r->reply.results[0].count = 1; /* the cluster waits for the receipt */
-    rig_deliver(r, r->last_seq, 4);
+    rig_deliver(r, r->last_seq, 3);
     rig_got(r, 0, "INSERTED 77\r\n");
     rig_closed(r, "gone", NULL);
     prepare_attach(1, TERM,
-                   (struct wire_attached){.session = 9, .last_request = 4, .last_result = 2});
-    set_level(CB_OP_CONN_SET);
-    rig_deliver(r, 1, 4);
+                   (struct wire_attached){.session = 9, .last_request = 3, .last_result = 2});
+    rig_deliver(r, 1, 3);
     assert_true(has_noted(ENGINE_NOTE_HISTORY_LOST));
 
     for (uint64_t session = 10; session <= 11; session++) { /* an expiry would repeat receipts */
         rig_flush(r);
         rig_closed(r, "gone", NULL);
         prepare_attach(1, TERM, (struct wire_attached){.session = session});
-        set_level(CB_OP_PUT_TRACKED);
         rig_deliver(r, 1, 0);
         rig_writable(r);
         assert_true(is_attached());
@@ -464,7 +462,6 @@ static void the_new_holder_deletes_a_guarded_job(CB_UNUSED void **state)
 static void another_namespace_does_not_use_up_a_guard(CB_UNUSED void **state)
 {
     go_back_and_reconnect(0);
-    set_level(CB_OP_DELETE_IN);
     rig_connect(r, 2);
     engine_client_confine(r->clients[2].engine_client,
                           &(struct bs_scope){.name = "shop", .may = BS_MAY_ALL});

@@ -21,9 +21,9 @@ static uint64_t last_request(void)
     return session_requests(r->engine->session).end - 1;
 }
 
-static void start(uint32_t revision)
+static void start(void)
 {
-    rig_start_with(r, revision);
+    rig_start(r);
     rig_connect(r, 0);
     last_result = 0;
 }
@@ -63,7 +63,7 @@ static void count(uint64_t n)
 
 static void any_number_of_jobs_is_tracked(CB_UNUSED void **state)
 {
-    start(WIRE_PROTOCOL_REVISION);
+    start();
     reserve(1, 100);
     for (uint64_t job = 1; job <= 100; job++) {
         assert_false(engine_client_is_idle(client()));
@@ -75,7 +75,7 @@ static void any_number_of_jobs_is_tracked(CB_UNUSED void **state)
 
 static void a_job_counts_until_the_leader_shows_that_it_is_lost(CB_UNUSED void **state)
 {
-    start(WIRE_PROTOCOL_REVISION);
+    start();
     reserve(1, 2);
     rig_writable(r);
     rig_sleep(r, 1000);
@@ -93,7 +93,7 @@ static void a_job_counts_until_the_leader_shows_that_it_is_lost(CB_UNUSED void *
 
 static void slow_checks_keep_no_command_waiting(CB_UNUSED void **state)
 {
-    start(WIRE_PROTOCOL_REVISION);
+    start();
     reserve(1, 1);
     engine_client_watch_jobs(client(), r->now_ns);
     rig_sends(r, HELD_JOBS, "DELETE");
@@ -107,7 +107,7 @@ static void slow_checks_keep_no_command_waiting(CB_UNUSED void **state)
 
 static void a_command_on_a_lost_job_overtakes_a_reserve(CB_UNUSED void **state)
 {
-    start(WIRE_PROTOCOL_REVISION);
+    start();
     reserve(1, 6);
     engine_client_watch_jobs(client(), r->now_ns);
     count(0);
@@ -125,11 +125,10 @@ static void a_command_on_a_lost_job_overtakes_a_reserve(CB_UNUSED void **state)
 
 static void doubt_after_a_handover_ends_when_the_client_holds_nothing(CB_UNUSED void **state)
 {
-    start(WIRE_PROTOCOL_REVISION);
+    start();
     reserve(1, 5);
     uint64_t requests = last_request();
     rig_hand_over(r);
-    r->revision = WIRE_PROTOCOL_REVISION;
     rig_flush(r);
     rig_attached(r, 9, requests, last_result);
     rig_deliver(r, 1, requests);
@@ -145,23 +144,11 @@ static void doubt_after_a_handover_ends_when_the_client_holds_nothing(CB_UNUSED 
 
 static void the_ids_of_lost_jobs_are_limited(CB_UNUSED void **state)
 {
-    start(WIRE_PROTOCOL_REVISION);
+    start();
     reserve(1, 3 * (uint64_t)CB_CLIENT_LOST_JOBS_MAX);
     count(1);
     assert_int_equal(client()->jobs.by_id.len, 1 + CB_CLIENT_LOST_JOBS_MAX);
     assert_true(jobs_may_contain(client(), 1)); /* it may be the one that is held */
-    rig_fini(r);
-}
-
-static void an_older_leader_is_not_asked(CB_UNUSED void **state)
-{
-    start(WIRE_REVISION_HELD_JOBS - 1);
-    reserve(1, 1);
-    engine_client_watch_jobs(client(), r->now_ns);
-    rig_writable(r);
-    rig_sleep(r, 1000);
-    rig_sends(r, "", HELD_JOBS);
-    assert_true(engine_client_has_job(client()));
     rig_fini(r);
 }
 
@@ -174,7 +161,6 @@ int main(void)
         cmocka_unit_test(a_command_on_a_lost_job_overtakes_a_reserve),
         cmocka_unit_test(doubt_after_a_handover_ends_when_the_client_holds_nothing),
         cmocka_unit_test(the_ids_of_lost_jobs_are_limited),
-        cmocka_unit_test(an_older_leader_is_not_asked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

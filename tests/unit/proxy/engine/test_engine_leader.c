@@ -100,7 +100,7 @@ static void a_leader_of_old_is_left(void **state)
     rig_attached(&r, 9, 2, 1);
     rig_deliver(&r, 1, 2);
     rig_writable(&r);
-    rig_traced(&r, "send 2 resent\n");
+    rig_traced(&r, "send 2 conns=0/0/0 after=2; resent\n");
     assert_false(r.clients[0].close_asked);
     rig_fini(&r);
 }

@@ -13,7 +13,7 @@ static void an_operation_is_refused_until_the_cluster_has_its_level(void **state
 {
     (void)state;
     struct rig r;
-    rig_start(&r);
+    rig_start_at(&r, 2);
     rig_connect(&r, 0);
     report(&r, (struct wire_levels){2, 3, {{"a", 3}, {"b", 2}, {"c", 0}}});
     rig_write(&r, 0, "bury-if 1 ready\r\n");
@@ -24,34 +24,9 @@ static void an_operation_is_refused_until_the_cluster_has_its_level(void **state
     rig_write(&r, 0, "bury-if 2 reserved\r\nbury-if 3 delayed\r\n");
     rig_got(&r, 0, "BAD_FORMAT\r\n");
     rig_flush(&r);
-    rig_traced(&r, "send 3 #1 c1 CONN_SET body=default default; #2 c1 BURY_IF id=3; \n");
-    rig_fini(&r);
-}
-
-static void a_move_gets_an_error_that_libraries_know(void **state)
-{
-    (void)state;
-    struct rig r;
-    rig_start(&r);
-    rig_connect(&r, 0);
-    report(&r, (struct wire_levels){9, 2, {{"a", 10}, {"b", 9}}});
-    rig_write(&r, 0, "coolbeans-move 1 - 5\r\n");
-    rig_got(&r, 0, "INTERNAL_ERROR\r\n");
-    rig_fini(&r);
-}
-
-static void a_leader_that_reports_no_level_is_named(void **state)
-{
-    (void)state;
-    struct rig r;
-    rig_start(&r);
-    rig_connect(&r, 0);
-    rig_write(&r, 0, "bury-if 1 ready\r\n");
-    rig_flush(&r);
-    cb_buf_append(&r.clients[0].got, "", 1);
-    const char *reply = (const char *)cb_buf_span(&r.clients[0].got).ptr;
-    assert_non_null(strstr(reply, "UNSUPPORTED needs feature level 3; upgrade "));
-    assert_non_null(strstr(reply, engine_node_address(r.engine, r.node)));
+    rig_traced(
+        &r,
+        "send 3 #1 c1 CONN_SET body=default default; #2 c1 BURY_IF id=3; conns=0/0/0 after=2; \n");
     rig_fini(&r);
 }
 
@@ -59,8 +34,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_operation_is_refused_until_the_cluster_has_its_level),
-        cmocka_unit_test(a_move_gets_an_error_that_libraries_know),
-        cmocka_unit_test(a_leader_that_reports_no_level_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* A client of a namespace sends nothing until the cluster can enforce it, and stays in it. */
+/* A client of a namespace enters it before its first command, and stays in it. */
 #include "unit/proxy/engine/engine_rig.h"
 
 #include <stdio.h>
@@ -9,7 +9,7 @@ static struct rig rig, *const r = &rig;
 
 static int setup(CB_UNUSED void **state)
 {
-    rig_start_with(r, WIRE_PROTOCOL_REVISION);
+    rig_start(r);
     return 0;
 }
 
@@ -17,13 +17,6 @@ static int teardown(CB_UNUSED void **state)
 {
     rig_fini(r);
     return 0;
-}
-
-static void set_level(uint32_t level)
-{
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = level};
-    rig_deliver(r, r->last_seq, 0);
 }
 
 static void connect_to_shop(int i)
@@ -36,33 +29,29 @@ static void connect_to_shop(int i)
 
 static void open_shop(void)
 {
-    set_level(6);
     connect_to_shop(0);
     rig_sends(r, "#1 c1 CONN_SET body=shop/default shop/default; #2 c1 NAMESPACE_OPEN", "kind=");
     rig_deliver(r, r->last_seq, 2);
 }
 
-static void commands_wait_for_the_feature_level(CB_UNUSED void **state)
-{
-    set_level(5);
-    connect_to_shop(0);
-    rig_write(r, 0, "delete 7\r\n");
-    rig_sends(r, "", "c1");
-    set_level(6);
-    rig_sends(r, "#3 c1 DELETE_IN id=7", "kind=");
-}
-
-/* Its connection is opened with the ordinary `default`, which must not stay. */
+/* The ordinary `default` must not stay in its tubes. */
 static void a_client_that_connects_before_the_leader_gets_its_own_tubes(CB_UNUSED void **state)
 {
     rig_fini(r);
     rig_init(r);
-    r->revision = WIRE_PROTOCOL_REVISION;
     connect_to_shop(0);
+    rig_write(r, 0, "delete 7\r\n");
     rig_flush(r);
     rig_attached(r, 9, 0, 0);
-    set_level(7);
-    rig_sends(r, "#2 c1 CONN_SET body=shop/default shop/default; #3 c1 NAMESPACE_OPEN", "kind=");
+    rig_deliver(r, r->last_seq, 0);
+    rig_writable(r);
+    const char *trace = rig_trace(r);
+    const char *tubes = strstr(trace, "c1 CONN_SET body=shop/default shop/default; ");
+    assert_non_null(tubes);
+    const char *opened = strstr(tubes, "c1 NAMESPACE_OPEN");
+    assert_non_null(opened);
+    assert_non_null(strstr(opened, "c1 DELETE_IN id=7"));
+    assert_null(strstr(trace, "kind="));
 }
 
 static void a_later_connection_needs_no_log_entry(CB_UNUSED void **state)
@@ -104,10 +93,10 @@ static void a_port_check_closes_without_a_leader(CB_UNUSED void **state)
 static void a_refused_connection_cannot_continue_outside(CB_UNUSED void **state)
 {
     r->reply.refuses_clients = true;
-    set_level(6);
+    rig_deliver(r, r->last_seq, 0);
     connect_to_shop(0);
     r->reply.refuses_clients = false;
-    set_level(6);
+    rig_deliver(r, r->last_seq, 0);
     rig_write(r, 0, "reserve\r\nreserve\r\n");
     rig_got(r, 0, "OUT_OF_MEMORY\r\n");
     assert_true(r->clients[0].close_asked);
@@ -118,14 +107,14 @@ static void only_the_listed_namespaces_are_refused(CB_UNUSED void **state)
 {
     open_shop();
     r->reply.refused_namespaces = cb_span_str("/sho/shops/");
-    set_level(7);
+    rig_deliver(r, r->last_seq, 0);
     rig_write(r, 0, "watch a\r\n");
     rig_got(r, 0, "");
     rig_connect(r, 1);
     rig_write(r, 1, "put 0 0 1 1\r\na\r\n");
     rig_got(r, 1, "OUT_OF_MEMORY\r\n");
     r->reply.refused_namespaces = cb_span_str("blog/shop/");
-    set_level(7);
+    rig_deliver(r, r->last_seq, 0);
     connect_to_shop(2);
     rig_write(r, 2, "reserve\r\n");
     rig_got(r, 2, "OUT_OF_MEMORY\r\n");
@@ -264,7 +253,6 @@ static void draining_one_worker_leaves_the_others(CB_UNUSED void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(commands_wait_for_the_feature_level),
         TEST(a_client_that_connects_before_the_leader_gets_its_own_tubes),
         TEST(a_later_connection_needs_no_log_entry),
         TEST(a_reserve_counts_as_waiting_once_it_is_applied),

@@ -1,4 +1,4 @@
-/* What the proxy sends at feature level 3 to save log writes and round trips: notes of a
+/* What the proxy sends to save log writes and round trips: notes of a
  * connection's tubes and of its end, and requests for pipelined reserves. */
 #include "unit/proxy/engine/engine_rig.h"
 
@@ -7,10 +7,7 @@
 static int setup(void **state)
 {
     static struct rig r;
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
-    r.reply.has_levels = true;
-    r.reply.levels = (struct wire_levels){.cluster = 3};
-    rig_deliver(&r, 2, 0);
+    rig_start(&r);
     rig_connect(&r, 0);
     *state = &r;
     return 0;
@@ -101,7 +98,7 @@ static void an_end_does_not_overtake_a_put(void **state)
     struct rig *r = *state;
     rig_write(r, 0, "put 0 0 1 1\r\nx\r\nuse a\r\n");
     rig_gone(r, 0);
-    rig_sends(r, "#3 c1 USE tube=a; #4 c1 CONN_OPEN; #5 c1 CONN_CLOSE", "closed");
+    rig_sends(r, "#3 c1 USE tube=a; #4 c1 CONN_DOUBT; #5 c1 CONN_CLOSE", "closed");
 }
 
 static void a_new_leader_gets_the_tubes_as_a_request(void **state)
@@ -111,8 +108,6 @@ static void a_new_leader_gets_the_tubes_as_a_request(void **state)
     rig_closed(r, "not the leader", NULL);
     rig_sends(r, "attach", "#");
     rig_attached(r, 9, 0, 0);
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = 3};
     rig_deliver(r, 1, 0);
     rig_sends(r, "#1 c1 CONN_SET body=a default", "kind=");
 }

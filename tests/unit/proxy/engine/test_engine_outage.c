@@ -48,9 +48,6 @@ static unsigned puts_left_of(const char *bytes)
 {
     struct rig r;
     rig_start(&r);
-    r.reply.has_levels = true;
-    r.reply.levels.cluster = 3;
-    rig_deliver(&r, 2, 0);
     rig_connect(&r, 0);
     rig_closed(&r, "gone", NULL);
     rig_write(&r, 0, bytes);
@@ -76,9 +73,6 @@ static void a_put_behind_a_use_stays_for_a_later_delete(void **state)
     (void)state;
     struct rig r;
     rig_start(&r);
-    r.reply.has_levels = true;
-    r.reply.levels.cluster = 3;
-    rig_deliver(&r, 2, 0);
     rig_connect(&r, 0);
     rig_closed(&r, "gone", NULL);
     rig_write(&r, 0, "use a\r\n" PUT PUT "delete 7\r\n");
@@ -96,32 +90,24 @@ static void a_put_is_dropped_before_a_quit_and_behind_a_use(void **state)
     assert_int_equal(puts_left_of("use a\r\n" PUT), 0);
 }
 
-static void leave_while_waiting(uint32_t level, const char *sent, const char *unsent)
+static void a_pending_reserve_is_reported(void **state)
 {
+    (void)state;
     struct rig r;
     rig_start(&r);
-    r.reply.has_levels = true;
-    r.reply.levels.cluster = level;
-    rig_deliver(&r, 2, 0);
     rig_connect(&r, 0);
     rig_write(&r, 0, "reserve\r\n");
     rig_gone(&r, 0);
     rig_connect(&r, 1);
     rig_gone(&r, 1);
-    assert_int_equal(queued(&r, CB_OP_CONN_CLOSE), 1); /* of the idle client */
-    rig_sends(&r, sent, unsent);
+    assert_int_equal(queued(&r, CB_OP_CONN_ABORT), 1); /* none for the idle client */
+    rig_sends(&r, "c1 CONN_ABORT", "c1 CONN_CLOSE");
     rig_fini(&r);
 }
 
-static void a_pending_reserve_is_reported_from_feature_level_3_on(void **state)
+static void also_if_the_proxy_started_during_the_outage(void **state)
 {
     (void)state;
-    leave_while_waiting(2, "c1 CONN_CLOSE", "CONN_ABORT");
-    leave_while_waiting(3, "c1 CONN_ABORT", "c1 CONN_CLOSE");
-}
-
-static void leave_before_the_first_session(uint32_t level, const char *sent, const char *unsent)
-{
     struct rig r;
     rig_init(&r);
     rig_flush(&r);
@@ -129,18 +115,9 @@ static void leave_before_the_first_session(uint32_t level, const char *sent, con
     rig_write(&r, 0, "reserve\r\n");
     rig_gone(&r, 0);
     rig_attached(&r, 9, 0, 0);
-    r.reply.has_levels = true;
-    r.reply.levels.cluster = level;
     rig_deliver(&r, 1, 0);
-    rig_sends(&r, sent, unsent);
+    rig_sends(&r, "ABORT", "CLOSE");
     rig_fini(&r);
-}
-
-static void also_if_the_proxy_started_during_the_outage(void **state)
-{
-    (void)state;
-    leave_before_the_first_session(2, "CLOSE", "ABORT");
-    leave_before_the_first_session(3, "ABORT", "CLOSE");
 }
 
 int main(void)
@@ -150,7 +127,7 @@ int main(void)
         cmocka_unit_test(a_put_stays_if_a_later_command_may_depend_on_it),
         cmocka_unit_test(a_put_behind_a_use_stays_for_a_later_delete),
         cmocka_unit_test(a_put_is_dropped_before_a_quit_and_behind_a_use),
-        cmocka_unit_test(a_pending_reserve_is_reported_from_feature_level_3_on),
+        cmocka_unit_test(a_pending_reserve_is_reported),
         cmocka_unit_test(also_if_the_proxy_started_during_the_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* What the proxy reports at feature level 6 about the fate of its replies, and which commands
+/* What the proxy reports about the fate of its replies, and which commands
  * overtake a waiting reserve. */
 #include "unit/proxy/engine/engine_rig.h"
 
@@ -13,10 +13,7 @@ static uint64_t n_results;
 
 static void attach(struct rig *r, uint64_t last_request)
 {
-    r->revision = WIRE_PROTOCOL_REVISION;
     rig_attached(r, 9, last_request, n_results);
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = 6};
     rig_deliver(r, 1, last_request);
 }
 
@@ -24,10 +21,7 @@ static int setup(void **state)
 {
     static struct rig r;
     n_results = 0;
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
-    r.reply.has_levels = true;
-    r.reply.levels = (struct wire_levels){.cluster = 6};
-    rig_deliver(&r, 2, 0);
+    rig_start(&r);
     rig_connect(&r, 0);
     *state = &r;
     return 0;
@@ -199,8 +193,6 @@ static void a_new_session_repeats_the_receipts_of_the_lost_one(void **state)
     rig_closed(r, "gone", NULL);
     rig_flush(r);
     rig_attached(r, 10, 0, 0);
-    r->reply.has_levels = true;
-    r->reply.levels = (struct wire_levels){.cluster = 6};
     rig_deliver(r, 1, 0);
     rig_sends(r, "PUT_RECEIVED", "DOUBT");
 }
@@ -250,29 +242,26 @@ static void a_reset_alone_does_not_excuse_a_worker(void **state)
     rig_sends(r, "CONN_CLOSE", "CONN_ABORT");
 }
 
-/* A client ends with `commands` unanswered, before its proxy hears that the feature level rose. */
-static void end_before_the_raise(struct rig *r, const char *commands)
+/* A client ends with `commands` unanswered, while its proxy has no leader. */
+static void end_in_an_outage(struct rig *r, const char *commands)
 {
-    rig_fini(r);
-    rig_start_with(r, WIRE_PROTOCOL_REVISION);
-    rig_connect(r, 0);
     rig_write(r, 0, commands);
-    rig_sends(r, "#2 c1", "TRACKED");
+    rig_sends(r, "#2 c1", "#3");
     rig_closed(r, "gone", NULL);
     rig_gone(r, 0);
     rig_sends(r, "attach", "#");
     attach(r, 0);
 }
 
-static void a_raise_during_an_outage_excuses_an_undelivered_job(void **state)
+static void an_end_in_an_outage_excuses_an_undelivered_job(void **state)
 {
-    end_before_the_raise(*state, "reserve\r\n");
+    end_in_an_outage(*state, "reserve\r\n");
     rig_sends(*state, "CONN_ABORT", "CONN_CLOSE");
 }
 
-static void a_raise_during_an_outage_leaves_a_put_in_doubt(void **state)
+static void an_end_in_an_outage_leaves_a_put_in_doubt(void **state)
 {
-    end_before_the_raise(*state, PUT);
+    end_in_an_outage(*state, PUT);
     rig_sends(*state, "#3 c1 CONN_DOUBT", "PUT body");
 }
 
@@ -399,10 +388,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_other_connections_of_a_dying_process_are_not_counted,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(nor_if_the_proxy_stalls_meanwhile, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_raise_during_an_outage_excuses_an_undelivered_job, setup,
+        cmocka_unit_test_setup_teardown(an_end_in_an_outage_excuses_an_undelivered_job, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_raise_during_an_outage_leaves_a_put_in_doubt, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(an_end_in_an_outage_leaves_a_put_in_doubt, setup, teardown),
         cmocka_unit_test_setup_teardown(a_later_crash_is_counted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_delete_overtakes_reserves_and_replies_stay_in_order,
                                         setup, teardown),

@@ -15,7 +15,7 @@ static void a_new_connection_is_closed_before_its_put_can_reach_the_wrong_tube(v
 {
     (void)state;
     struct rig r;
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_start(&r);
     set_refusal(&r, true);
     engine_stream_progress(r.engine, r.node, r.now_ns); /* it is no message that ends the refusal */
     rig_connect(&r, 0);
@@ -23,6 +23,7 @@ static void a_new_connection_is_closed_before_its_put_can_reach_the_wrong_tube(v
     rig_flush(&r);
     rig_got(&r, 0, "OUT_OF_MEMORY\r\n");
     assert_true(r.clients[0].close_asked);
+    rig_sleep(&r, 100);
     rig_sends(&r, "send", "PUT");
 
     set_refusal(&r, false);
@@ -36,7 +37,7 @@ static void a_known_connection_is_refused_only_more_watches(void **state)
 {
     (void)state;
     struct rig r;
-    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_start(&r);
     rig_connect(&r, 0);
     rig_write(&r, 0, "delete 1\r\n");
     rig_flush(&r);

@@ -28,7 +28,8 @@ static void a_new_stream_sends_again_what_was_not_applied(void **state)
     rig_result(&r, 2, 3, 1, WIRE_NOT_FOUND);
     rig_deliver(&r, 1, 3);
     rig_flush(&r);
-    rig_traced(&r, "send 2 #4 c1 DELETE id=3; ?1 c1 kind=3 after=4; ?2 c1 kind=3 after=4; ack=2; "
+    rig_traced(&r, "send 2 #4 c1 DELETE id=3; ?1 c1 kind=3 after=4; ?2 c1 kind=3 after=4; "
+                   "conns=0/0/0 after=4; ack=2; "
                    "resent\n");
     rig_got(&r, 0, "DELETED\r\nNOT_FOUND\r\n");
     rig_result(&r, 3, 4, 1, WIRE_DELETED);
@@ -57,7 +58,7 @@ static void requests_applied_meanwhile_are_not_sent_again(void **state)
     r.reply.expect = 2; /* out of date by the time it is read */
     rig_deliver(&r, 1, 2);
     rig_writable(&r);
-    rig_traced(&r, "send 2 #3 c1 DELETE id=2; ack=1; resent\n");
+    rig_traced(&r, "send 2 #3 c1 DELETE id=2; conns=0/0/0 after=3; ack=1; resent\n");
     rig_got(&r, 0, "DELETED\r\n");
     rig_fini(&r);
 }
@@ -99,11 +100,11 @@ static void a_read_is_asked_again_when_the_node_says_so(void **state)
     rig_flush(&r);
     rig_forget_trace(&r);
     rig_read_result(&r, 1, false)->again = true;
-    rig_deliver(&r, 3, 1);
+    rig_deliver(&r, 3, 0);
     rig_writable(&r);
     rig_traced(&r, "");
     rig_sleep(&r, 50);
-    rig_traced(&r, "send 4 ?1 c1 kind=3 after=1; \n");
+    rig_traced(&r, "send 4 ?1 c1 kind=3 after=0; \n");
     rig_fini(&r);
 }
 
@@ -190,7 +191,8 @@ static void the_fence_closes_all_clients(void **state)
     rig_attached(&r, 9, 2, 0);
     rig_deliver(&r, 1, 2);
     rig_writable(&r);
-    rig_traced(&r, "send 2 #3 c1 CONN_CLOSE; #4 c2 CONN_OPEN; #5 c2 DELETE id=5; resent\n");
+    rig_traced(&r, "send 2 #3 c1 CONN_DROP; #4 c2 CONN_SET body=default default; #5 c2 DELETE "
+                   "id=5; conns=0/0/0 after=5; resent\n");
     rig_result(&r, 1, 5, 2, WIRE_DELETED);
     rig_deliver(&r, 2, 5);
     rig_got(&r, 1, "DELETED\r\nUNKNOWN_COMMAND\r\n");
@@ -231,8 +233,10 @@ static void a_lost_session_starts_anew(void **state)
     rig_traced(&r, "client 0 close\nclient 1 close\nnote 6 node=1 number=2\n");
     rig_gone(&r, 0);
     rig_connect(&r, 2);
+    rig_write(&r, 2, "touch 1\r\n");
     rig_writable(&r);
-    rig_traced(&r, "send 2 #1 c3 CONN_OPEN; resent\n");
+    rig_traced(&r, "send 2 #1 c3 CONN_SET body=default default; #2 c2 CONN_OPEN; #3 c2 CONN_CLOSE; "
+                   "#4 c3 TOUCH id=1; conns=0/0/0 after=4; resent\n");
     rig_fini(&r);
 }
 
@@ -279,10 +283,13 @@ static void nonsense_costs_the_node_its_stream(void **state)
     for (int i = 0; i < 6; i++) {
         rig_start(&r);
         rig_connect(&r, 0);
+        rig_write(&r, 0, "delete 1\r\n");
         rig_flush(&r);
+        rig_deliver(&r, 3, 1); /* this one is sound */
+        r.may_reject = true;
         switch (i) {
         case 0: /* a result was left out */
-            rig_result(&r, 2, 1, 1, WIRE_DELETED);
+            rig_result(&r, 2, 2, 1, WIRE_DELETED);
             rig_deliver(&r, 3, 1);
             break;
         case 1: /* of a request that was never made */
@@ -389,19 +396,22 @@ static void stopping_tells_the_cluster(void **state)
     struct rig r;
     rig_start(&r);
     rig_connect(&r, 0);
+    rig_write(&r, 0, "touch 1\r\n");
     rig_flush(&r);
+    rig_result(&r, 1, 2, 1, WIRE_TOUCHED);
+    rig_deliver(&r, 3, 2);
     rig_forget_trace(&r);
     engine_stop(r.engine, r.now_ns);
     assert_false(engine_is_stopped(r.engine));
     rig_gone(&r, 0);
     rig_writable(&r);
-    rig_traced(&r, "client 0 close\nsend 4 #2 c1 CONN_CLOSE; \n");
-    rig_deliver(&r, 4, 2);
+    rig_traced(&r, "client 0 close\nsend 4 #3 c1 CONN_DROP; ack=1; \n");
+    rig_deliver(&r, 4, 3);
     assert_false(engine_is_stopped(r.engine));
     rig_writable(&r);
     rig_traced(&r, "send 5 leaves\n");
     assert_false(engine_is_stopped(r.engine));
-    rig_deliver(&r, 5, 2);
+    rig_deliver(&r, 5, 3);
     assert_true(engine_is_stopped(r.engine));
     rig_fini(&r);
 }
