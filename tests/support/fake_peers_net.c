@@ -51,7 +51,7 @@ void fake_peers_net_answer(struct fake_peers_net *f,
     static struct cb_buf bytes; /* a node that dies of the answer does not come back here */
     cb_buf_clear(&bytes);
     if (reply != NULL) {
-        peers_encode_answer(fake_peers_net_call(f, address)->method, reply, &bytes);
+        wire_exchange_reply_encode(reply, &bytes);
     }
     fake_peers_net_end(f, address,
                        (struct peers_result){.failure = reply == NULL ? "UNAVAILABLE" : NULL,

@@ -2,6 +2,8 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/version/cb_version.h"
+#include "node/jsm/jsm_seed.h"
 #include "support/jsm_check.h"
 #include "support/jsm_script_internal.h"
 
@@ -366,9 +368,16 @@ static void run_space(struct jsm_script *s)
 
 static void run_level(struct jsm_script *s)
 {
-    one_item(s, (struct jsm_item){.kind = JSM_ITEM_LEVEL,
-                                  .number = jsm_script_number(s, 1),
-                                  .name = cb_span_str("test")});
+    uint64_t level = jsm_script_number(s, 1);
+    if (s->index == 0 && s->steps == 0) {
+        jsm_destroy(s->machine);
+        s->machine = jsm_create();
+    }
+    if (level < jsm_level(s->machine)) {
+        fail_msg("'%s': the machine has a higher feature level", s->line);
+    }
+    one_item(
+        s, (struct jsm_item){.kind = JSM_ITEM_LEVEL, .number = level, .name = cb_span_str("test")});
 }
 
 static void run_steps(struct jsm_script *s)
@@ -462,6 +471,7 @@ struct jsm_script *jsm_script_create(bool reload)
 {
     struct jsm_script *s = cb_calloc(1, sizeof *s);
     s->machine = jsm_create();
+    jsm_seed_level(s->machine, CB_VERSION_FEATURE_LEVEL, "test");
     s->reload = reload;
     s->now = 1000 * CB_NS_PER_S;
     return s;

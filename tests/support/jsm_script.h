@@ -23,7 +23,8 @@
  *   open p1 5.7 ADDRESS                  incarnation 5.7; a first use of c1 opens p1 with 1.0
  *   steps 4                              an entry does so many steps (jsm_set_steps)
  *   expire p1; attached p1; resume; ack p1 10; count 3 7; limits 100 1000 (jobs, bytes)
- *   level 3                              raises the feature level
+ *   level 3                              raises the feature level. A script runs at the current
+ *                                        one, unless this is its first statement
  *   space short; space enough
  *
  * c1, c2, ... are connections of proxy p1, d1, d2, ... of p2, e1, e2, ... of p3. A line may hold

@@ -5,20 +5,20 @@
 
 #include <cmocka.h>
 
+#include "common/version/cb_version.h"
 #include "ctl/client/ctl_policy_advice.h"
 #include "ctl/client/ctl_policy_text.h"
 
 typedef void (*advise_fn)(struct cb_buf *, const struct cb_policies *, struct cb_span, uint32_t);
 
 /* `expected` has "SUBJECT: KEY;" for each warning, and "note;" for a note. */
-static void
-expect(advise_fn advise, const char *file, const char *name, uint32_t level, const char *expected)
+static void expect(advise_fn advise, const char *file, const char *name, const char *expected)
 {
     struct cb_policies set = {0};
     struct cb_buf out = CB_BUF_NULL;
     struct cb_buf found = CB_BUF_NULL;
     assert_true(ctl_policy_parse_file("f", cb_span_str(file), &set, &out));
-    advise(&out, &set, cb_span_str(name), level);
+    advise(&out, &set, cb_span_str(name), CB_VERSION_FEATURE_LEVEL);
     cb_buf_append(&out, "", 1);
     for (const char *line = (const char *)cb_buf_span(&out).ptr; *line != '\0';
          line = strchr(line, '\n') + 1) {
@@ -70,36 +70,27 @@ static void each_fault_gets_one_warning(void **state)
         {"m* expire=1h dead-letter=mf\nmf dead-letter=none\nt max-attempts=1 dead-letter=mf",
          "t: dead-letter;"},
         {"t max-attempts=1 dead-letter=f\nf* expire=7d", ""},
+        {"* expire=1h\nt dead-letter=f", ""},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        expect(ctl_policy_advise_pattern, cases[i][0], "*", 6, cases[i][1]);
+        expect(ctl_policy_advise_pattern, cases[i][0], "*", cases[i][1]);
     }
-}
-
-static void an_old_cluster_deletes_dead_letters(void **state)
-{
-    (void)state;
-    const char *file = "* expire=1h\nt dead-letter=f";
-    expect(ctl_policy_advise_pattern, file, "t", 5, "t: dead-letter;");
-    expect(ctl_policy_advise_pattern, file, "f", 5, "t: dead-letter;");
-    expect(ctl_policy_advise_pattern, file, "t", 6, "");
 }
 
 static void only_the_given_pattern_or_tube_is_checked(void **state)
 {
     (void)state;
     const char *file = "a on-duplicate=update\nt* dead-letter=f\ntu max-attempts=1";
-    expect(ctl_policy_advise_pattern, file, "t*", 6, "");
-    expect(ctl_policy_advise_tube, file, "tv", 6, "tv: dead-letter;");
-    expect(ctl_policy_advise_tube, file, "tu", 6, "");
-    expect(ctl_policy_advise_tube, file, "other", 6, "");
+    expect(ctl_policy_advise_pattern, file, "t*", "");
+    expect(ctl_policy_advise_tube, file, "tv", "tv: dead-letter;");
+    expect(ctl_policy_advise_tube, file, "tu", "");
+    expect(ctl_policy_advise_tube, file, "other", "");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_fault_gets_one_warning),
-        cmocka_unit_test(an_old_cluster_deletes_dead_letters),
         cmocka_unit_test(only_the_given_pattern_or_tube_is_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/cb_mem.h"
+#include "common/version/cb_version.h"
 
 #define SESSION 1 /* opened by entry 1 */
 #define CONN 1
@@ -399,8 +400,8 @@ void core_rig_boot(struct core_rig *r)
                                        .session_timeout_ns = 30 * CB_NS_PER_S,
                                        .reserve_space = r->reserve_space,
                                        .version = "9.8",
-                                       .level_max =
-                                           r->level_max > 0 ? r->level_max : JSM_LEVEL_FIRST,
+                                       .level_max = r->level_max > 0 ? r->level_max
+                                                                     : CB_VERSION_FEATURE_LEVEL,
                                        .body_cache = r->body_cache,
                                        .data_dir = "/the/dir"};
     const struct core_env env = {
@@ -470,6 +471,11 @@ struct cb_span core_rig_entry(struct core_rig *r, const struct jsm_item *items, 
     const struct entry_header h = {
         .stamp_ns = r->boot_ns, .term = RIG_TERM, .proposer = 9, .batch = r->index + 1};
     entry_builder_reset(&r->builder);
+    if (r->index == 0) {
+        entry_builder_add(&r->builder, &(struct jsm_item){.kind = JSM_ITEM_LEVEL,
+                                                          .number = CB_VERSION_FEATURE_LEVEL,
+                                                          .name = cb_span_str("9.8")});
+    }
     for (uint32_t i = 0; i < n; i++) {
         entry_builder_add(&r->builder, &items[i]);
     }

@@ -297,15 +297,9 @@ static void update_duplicates(struct core_rig *r)
                    [CB_POLICY_ON_DUPLICATE] = {.is_set = true, .n = 1}}};
     struct cb_buf set = CB_BUF_NULL;
     cb_policy_encode(&set, &policy);
-    store(r);
-    core_rig_crash(r);
-    r->level_max = JSM_LEVEL_RECEIPTS;
-    core_rig_boot(r);
-    const struct jsm_item items[] = {
-        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_RECEIPTS, .name = cb_span_str("test")},
-        {.kind = JSM_ITEM_OPERATION,
-         .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}}};
-    core_rig_apply(r, core_rig_entry(r, items, 2), true);
+    const struct jsm_item item = {.kind = JSM_ITEM_OPERATION,
+                                  .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}};
+    core_rig_apply(r, core_rig_entry(r, &item, 1), true);
     cb_buf_fini(&set);
 }
 

@@ -50,17 +50,9 @@ static void the_last_entry_is_known_after_a_transfer_and_a_restart(void **state)
 {
     struct core_pair *t = *state;
     struct core_rig *l = &t->leader, *f = &t->follower;
-    const struct jsm_item level = {
-        .kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_RECEIPTS, .name = cb_span_str("9.8")};
-    for (size_t i = 0; i < 2; i++) {
-        struct core_rig *r = i == 0 ? l : f;
-        core_rig_crash(r);
-        r->level_max = JSM_LEVEL_MAX;
-        core_rig_boot(r);
-    }
     core_pair_fill(t);
     l->checksum = 0xc0ffee;
-    core_rig_apply(l, core_rig_entry(l, &level, 1), true);
+    core_rig_put(l, 1);
     core_pair_store(l);
     core_pair_install(t);
     assert_int_equal(f->replica.install_applied.checksum, l->checksum);

@@ -1,8 +1,12 @@
 /* The leader raises the cluster to the highest level that all members understand, and no sooner; a
  * program that finds a higher one ends. */
+#include "common/version/cb_version.h"
 #include "unit/node/core/core_rig.h"
 
-static uint32_t said[4]; /* by id: what each member answers; 0: one of the first release */
+/* The cluster has the current level, and the rig plays a program that supports the next. */
+enum { CURRENT = CB_VERSION_FEATURE_LEVEL, NEXT };
+
+static uint32_t said[4]; /* by id: what each member answers */
 static bool is_silent;   /* member 3 */
 
 static int init(void **state)
@@ -10,11 +14,12 @@ static int init(void **state)
     static struct core_rig rig;
     core_rig_init_disk(&rig);
     rig.n_others = 2;
-    rig.level_max = JSM_LEVEL_MAX;
+    rig.level_max = NEXT;
     core_rig_boot(&rig);
+    core_rig_open_session(&rig);
     rig.replica.members[2].role = REPLICA_STANDBY;
     for (uint64_t id = 1; id <= 3; id++) {
-        said[id] = JSM_LEVEL_MAX;
+        said[id] = NEXT;
     }
     is_silent = false;
     *state = &rig;
@@ -72,21 +77,17 @@ static void it_is_raised_when_all_can(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    assert_false(r->replica.is_indexed);
-    said[3] = 0;
-    assert_int_equal(level_after(r, 5), JSM_LEVEL_FIRST);
-    assert_int_equal(core_level_wanted(r->core), JSM_LEVEL_FIRST);
-    said[3] = JSM_LEVEL_MAX;
-    assert_int_equal(level_after(r, 3), JSM_LEVEL_MAX);
-    assert_int_equal(core_level_wanted(r->core), JSM_LEVEL_MAX);
+    assert_true(r->replica.is_indexed);
+    said[3] = CURRENT;
+    assert_int_equal(level_after(r, 5), CURRENT);
+    assert_int_equal(core_level_wanted(r->core), CURRENT);
+    said[3] = NEXT;
+    assert_int_equal(level_after(r, 3), NEXT);
+    assert_int_equal(core_level_wanted(r->core), NEXT);
     assert_string_equal(core_level_version(r->core), "9.8");
     unsigned proposed = r->replica.n_proposed;
-    assert_int_equal(level_after(r, 10), JSM_LEVEL_MAX);
+    assert_int_equal(level_after(r, 10), NEXT);
     assert_int_equal(r->replica.n_proposed, proposed);
-    assert_false(r->replica.is_indexed); /* the entry that raised it was not yet */
-    core_rig_role(r, REPLICA_FOLLOWER);
-    begin(r);
-    assert_true(r->replica.is_indexed);
 }
 
 static void one_that_is_silent_is_waited_for(void **state)
@@ -94,28 +95,28 @@ static void one_that_is_silent_is_waited_for(void **state)
     struct core_rig *r = *state;
     is_silent = true;
     begin(r);
-    assert_int_equal(level_after(r, 20), JSM_LEVEL_FIRST);
+    assert_int_equal(level_after(r, 20), CURRENT);
     is_silent = false;
-    assert_int_equal(level_after(r, 3), JSM_LEVEL_MAX);
+    assert_int_equal(level_after(r, 3), NEXT);
 }
 
 /* What a member said that is gone now may not be so any more. */
 static void an_old_answer_does_not_count(void **state)
 {
     struct core_rig *r = *state;
-    said[1] = 0;
+    said[1] = CURRENT;
     begin(r);
-    assert_int_equal(level_after(r, 3), JSM_LEVEL_FIRST);
+    assert_int_equal(level_after(r, 3), CURRENT);
     is_silent = true;
-    said[1] = JSM_LEVEL_MAX;
+    said[1] = NEXT;
     core_rig_advance(r, 10 * CORE_SPACE_NS);
-    assert_int_equal(level_after(r, 10), JSM_LEVEL_FIRST);
+    assert_int_equal(level_after(r, 10), CURRENT);
 }
 
 static void apply_later_level(struct core_rig *r)
 {
     const struct jsm_item item = {
-        .kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_MAX + 1, .name = cb_span_str("9.9")};
+        .kind = JSM_ITEM_LEVEL, .number = NEXT + 1, .name = cb_span_str("9.9")};
     core_rig_apply(r, core_rig_entry(r, &item, 1), true);
 }
 
@@ -127,7 +128,7 @@ static void a_later_one_ends_the_process(void **state)
 static void boot_with_an_older_program(struct core_rig *r)
 {
     core_rig_crash(r);
-    r->level_max = JSM_LEVEL_FIRST;
+    r->level_max = CURRENT;
     core_rig_boot(r);
 }
 
@@ -135,7 +136,7 @@ static void so_does_a_state_of_one(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    assert_int_equal(level_after(r, 3), JSM_LEVEL_MAX);
+    assert_int_equal(level_after(r, 3), NEXT);
     while (core_durable(r->core)->index < core_applied(r->core)->index) {
         core_rig_advance(r, CORE_FLUSH_NS);
         core_rig_store(r);

@@ -64,7 +64,6 @@ static int init(void **state)
     static struct core_rig r;
     core_rig_init_disk(&r);
     r.n_others = 2;
-    r.level_max = JSM_LEVEL_MAX;
     r.free_space = 1000 * CB_MIB;
     core_rig_boot(&r);
     core_rig_open_session(&r);
@@ -76,12 +75,6 @@ static int fini(void **state)
 {
     core_rig_fini(*state);
     return 0;
-}
-
-static void apply(struct core_rig *r, enum jsm_item_kind kind, uint64_t number)
-{
-    const struct jsm_item item = {.kind = kind, .number = number};
-    core_rig_apply(r, core_rig_entry(r, &item, 1), true);
 }
 
 static uint64_t weigh(struct core_rig *r, struct cb_command command)
@@ -125,7 +118,6 @@ static void the_overdraft_has_a_limit(void **state)
     struct core_rig *r = *state;
     const struct budget_memory *memory = core_memory_budget(r->core);
     const struct replica_ack ack = {.is_awaited = true};
-    apply(r, JSM_ITEM_LEVEL, JSM_LEVEL_MOVE);
     r->replica.deferred_bytes = memory->deferred + memory->overdraft;
     assert_true(r->events.may_ack(r->events.data, &ack));
     r->replica.deferred_bytes++;
@@ -137,10 +129,8 @@ static void a_delay_sets_a_timer_and_is_reported_as_busy(void **state)
     struct core_rig *r = *state;
     struct replica_ack ack = {.is_awaited = true, .weight = 1000000};
     begin_slow_commit(r);
-    r->replica.deferred_bytes = 1;
-    assert_true(r->events.may_ack(r->events.data, &ack));
-    r->replica.deferred_bytes = 0;
-    apply(r, JSM_ITEM_LEVEL, JSM_LEVEL_MOVE);
+    assert_true(
+        r->events.may_ack(r->events.data, &(struct replica_ack){0})); /* delays start here */
     r->replica.deferred_bytes = 1;
     const struct replica_ack light = {.is_awaited = true, .weight = 50};
     assert_false(r->events.may_ack(r->events.data, &light));
@@ -202,7 +192,6 @@ static void the_leaders_report_of_short_touches_ends_the_delays(void **state)
 {
     struct core_rig *r = *state;
     const struct replica_ack ack = {.is_awaited = true, .weight = 1000000};
-    apply(r, JSM_ITEM_LEVEL, JSM_LEVEL_MOVE);
     begin_slow_commit(r);
     core_rig_role(r, REPLICA_FOLLOWER);
     assert_true(r->events.may_ack(r->events.data, &(struct replica_ack){0}));

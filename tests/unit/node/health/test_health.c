@@ -122,8 +122,6 @@ static void the_healthiest_member_succeeds(void **state)
     assert_int_equal(hand_over(HANDOVER_STOP, 0), 3);
     c->space.wanted = 1;
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 2);
-    b->report.omits_expiry = true;
-    assert_int_equal(hand_over(HANDOVER_UNREACHABLE, 0), 3);
     miss(3, HEALTH_REPLY_NONE, "");
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 3);
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 2), 2);

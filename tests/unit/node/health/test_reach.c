@@ -15,7 +15,7 @@ static struct reach_list list;
 static struct health_report reports[4]; /* by id */
 static unsigned signals[4];             /* by id */
 static uint64_t silent_ms;              /* of member 3 */
-static bool has_exchange, is_by_transfer;
+static bool has_exchange;
 static uint64_t successor;
 
 bool replica_transfer(struct replica *r, uint64_t id)
@@ -33,7 +33,6 @@ static uint64_t run_as(enum replica_role role, unsigned seconds)
         .peers = {{.id = 1},
                   {.id = 2, .signals = signals[2]},
                   {.id = 3, .signals = signals[3], .silent_ms = silent_ms}},
-        .leads_by_transfer = is_by_transfer,
         .peer_count = 3};
     for (successor = 0; seconds > 0 && successor == 0; seconds--) {
         health_update(&t, &s, t.now_ns + CB_NS_PER_S);
@@ -67,7 +66,6 @@ static int set_up(void **state)
     h = (struct handover){0};
     memset(reports, 0, sizeof reports);
     silent_ms = 0;
-    is_by_transfer = false;
     signals[2] = signals[3] = HEALTH_HAS_SPACE;
     has_exchange = t.hears_proxy = true;
     return (int)lead(1);
@@ -151,64 +149,6 @@ static void without_a_report_there_is_no_gain(void **state)
     (void)state;
     has_exchange = t.hears_proxy = false;
     assert_int_equal(lead(700), 0);
-}
-
-static void only_an_older_member_reports_in_the_status_exchange(void **state)
-{
-    (void)state;
-    reports[2].proxies_gained = 1;
-    assert_int_equal(lead(8), 0);
-    signals[2] = 0;
-    has_exchange = false;
-    assert_int_equal(lead(8), 0);
-    has_exchange = true;
-    assert_int_equal(lead(8), 2);
-}
-
-static void older_followers_that_cannot_report_take_over(void **state)
-{
-    (void)state;
-    has_exchange = false;
-    signals[2] = signals[3] = 0;
-    for (unsigned i = 0; i < 4; i++) {
-        report(1, 0, "1", false);
-        assert_int_equal(lead(4), 0);
-    }
-    assert_int_not_equal(lead(15), 0);
-}
-
-static void one_of_them_does_only_if_no_other_host_reports(void **state)
-{
-    (void)state;
-    has_exchange = false;
-    signals[2] = signals[3] = 0;
-    silent_ms = UINT64_MAX;
-    for (unsigned i = 0; i < 100; i++) {
-        report(1, 0, "123", false);
-        assert_int_equal(lead(4), 0);
-    }
-    assert_int_equal(lead(40), 2);
-}
-
-static void a_leader_stays_longer_each_time_that_they_hand_back(void **state)
-{
-    (void)state;
-    has_exchange = false;
-    signals[2] = signals[3] = 0;
-    assert_int_not_equal(lead(15), 0);
-    is_by_transfer = true;
-    for (unsigned i = 1; i <= 2; i++) {
-        (void)run_as(REPLICA_FOLLOWER, 60);
-        assert_int_equal(lead(120 * i - 1), 0);
-        assert_int_not_equal(lead(5), 0);
-    }
-    (void)run_as(REPLICA_FOLLOWER, 60);
-    t.hears_proxy = false;
-    assert_int_not_equal(lead(15), 0);
-    (void)run_as(REPLICA_FOLLOWER, 60);
-    t.hears_proxy = true;
-    is_by_transfer = false;
-    assert_int_not_equal(lead(15), 0);
 }
 
 static void a_tie_keeps_the_leader_unless_its_proxy_is_local(void **state)
@@ -324,10 +264,6 @@ int main(void)
         TEST(the_number_of_reports_is_limited),
         TEST(the_member_that_serves_most_succeeds),
         TEST(without_a_report_there_is_no_gain),
-        TEST(only_an_older_member_reports_in_the_status_exchange),
-        TEST(older_followers_that_cannot_report_take_over),
-        TEST(one_of_them_does_only_if_no_other_host_reports),
-        TEST(a_leader_stays_longer_each_time_that_they_hand_back),
         TEST(a_tie_keeps_the_leader_unless_its_proxy_is_local),
         TEST(a_followers_own_proxy_counts_only_if_the_leader_has_none),
         TEST(any_member_that_can_lead_is_better_than_an_outage),

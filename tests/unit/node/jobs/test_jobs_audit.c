@@ -79,7 +79,6 @@ static void a_line_has_the_keys_of_policies_that_change(void **state)
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
     struct cb_buf set = CB_BUF_NULL;
-    jsm_script_run(s, "level 7");
     set_two(s, POLICY_OF("a", KEY(MAX_ATTEMPTS) = N(2), KEY(BACKOFF) = PAIR(1, 9)),
             POLICY_OF("b", KEY(MAX_ATTEMPTS) = N(2)));
     cb_policy_encode(&set, POLICY_OF("a", KEY(BACKOFF) = PAIR(1, 9)));

@@ -146,7 +146,7 @@ static void a_team_sees_its_dead_letters_in_their_origin(void **state)
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
     const uint32_t failed = CB_CONDITION_FAILED;
-    jsm_script_run(s, "level 7; c1> namespace shop");
+    jsm_script_run(s, "c1> namespace shop");
     set_two(s, POLICY_OF("blog/*", KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("dead")),
             POLICY_OF("shop/*", KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("dead")));
     jsm_script_run(s, "c3> use shop/a; c3> put 0 0 60 x; c3> reserve-job 1; c3> release 1 0 0\n"
@@ -207,7 +207,7 @@ static void a_namespace_without_jobs_clients_or_settings_is_idle(void **state)
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
     struct cb_caps caps = {.ns = cb_span_str("shop"), .jobs = 5};
-    jsm_script_run(s, "level 7; c1> namespace shop; c1> use shop/default; c1> watch shop/default");
+    jsm_script_run(s, "c1> namespace shop; c1> use shop/default; c1> watch shop/default");
     assert_true(is_shop_used(s, ""));
     jsm_script_run(s, "c1> put 0 0 60 x; c1> close");
     assert_true(is_shop_used(s, ""));

@@ -54,12 +54,11 @@ static inline void set(struct jsm_script *s, const struct cb_policy *p)
     assert_int_equal(jsm_read_policies_version(jsm_script_machine(s)), version + 1);
 }
 
-/* Returns a machine at feature level 10. With a state, it restarts after every line. */
+/* Returns a machine with that policy. With a state, it restarts after every line. */
 static inline struct jsm_script *
-start_10(void **state, const struct cb_policy *policy, const char *text)
+start_with(void **state, const struct cb_policy *policy, const char *text)
 {
     struct jsm_script *s = jsm_script_create(*state != NULL);
-    jsm_script_run(s, "level 10");
     set(s, policy);
     jsm_script_run(s, text);
     return s;

@@ -14,14 +14,12 @@ static struct jsm_script *s;
 static int setup_with_reloads(CB_UNUSED void **state)
 {
     s = jsm_script_create(true);
-    jsm_script_run(s, "level 7");
     return 0;
 }
 
 static int setup(CB_UNUSED void **state)
 {
     s = jsm_script_create(false);
-    jsm_script_run(s, "level 7");
     return 0;
 }
 

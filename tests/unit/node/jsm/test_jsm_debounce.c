@@ -6,15 +6,15 @@
 
 static void check(void **state, const struct cb_policy *policy, const char *text)
 {
-    jsm_script_destroy(start_10(state, policy, text));
+    jsm_script_destroy(start_with(state, policy, text));
 }
 
 static void the_last_put_decides_the_time(void **state)
 {
     struct jsm_script *s =
-        start_10(state, POLICY(DEBOUNCE),
-                 "c1> put 5 3 9 [1,1]; +2; c1> put 6 3 9 [1,2] => INSERTED 1\n"
-                 "+2; c1> put 6 5 9 [1,3]; due 5\n c1> put 6 2 9 [1,4]; due 2; +3");
+        start_with(state, POLICY(DEBOUNCE),
+                   "c1> put 5 3 9 [1,1]; +2; c1> put 6 3 9 [1,2] => INSERTED 1\n"
+                   "+2; c1> put 6 5 9 [1,3]; due 5\n c1> put 6 2 9 [1,4]; due 2; +3");
     assert_int_equal(jsm_read_oldest_age_ns(jsm_script_machine(s), 0), CB_NS_PER_S);
     jsm_script_run(s, "job 1 pri=5; c1> reserve => RESERVED 1 [1,4]");
     jsm_script_destroy(s);
@@ -43,8 +43,8 @@ static void a_job_under_a_new_id_inherits_the_limit(void **state)
 static void expire_counts_from_the_postponed_time(void **state)
 {
     struct jsm_script *s =
-        start_10(state, POLICY(DEBOUNCE, KEY(GROUP) = TEXT("1"), KEY(EXPIRE) = N(2)),
-                 "c1> put 5 5 9 [1,1]; +4; c1> put 5 5 9 [1,2] => INSERTED 2\n +6");
+        start_with(state, POLICY(DEBOUNCE, KEY(GROUP) = TEXT("1"), KEY(EXPIRE) = N(2)),
+                   "c1> put 5 5 9 [1,1]; +4; c1> put 5 5 9 [1,2] => INSERTED 2\n +6");
     jsm_script_run(s, "c1> reserve-with-timeout 0 => RESERVED 2 [1,2]");
     jsm_script_destroy(s);
 }

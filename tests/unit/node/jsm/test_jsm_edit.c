@@ -10,7 +10,6 @@
 static struct jsm_script *start(void **state, const struct cb_policy *policy)
 {
     struct jsm_script *s = jsm_script_create(*state != NULL);
-    jsm_script_run(s, "level 9");
     set(s, policy);
     return s;
 }
@@ -177,9 +176,9 @@ static void a_ready_job_keeps_its_place_and_stalls_nothing(void **state)
     struct jsm_script *s = start(state, POLICY(ORDERED, KEY(EXPIRE) = N(5)));
     jsm_script_run(s, "c1> put 5 0 9 [1]; c1> put 5 0 9 [1,2]; c1> put 5 0 9 [1,3]; +4\n"
                       "c1> reserve-job 3; c1> release 3 0 0\n"
-                      "c1> reserve-job 1; c1> release 1 9 0; +1");
-    assert_int_equal(expire_overdue(s), 1);
-    finish(s, "job 2 -; c1> reserve => RESERVED 1 [1]");
+                      "c1> reserve-job 1; c1> release 1 9 0; c1> reserve => RESERVED 1 [1]; +1");
+    assert_int_equal(expire_overdue(s), 2);
+    finish(s, "job 2 -; job 3 -; job 1 state=reserved");
 }
 
 static struct jsm_activity_view activity_of(struct jsm_script *s)
@@ -193,7 +192,7 @@ static void an_edit_is_no_run(void **state)
 {
     struct jsm_script *s = start(state, POLICY(KEY(RATE) = PAIR(1, 5)));
     jsm_script_run(s, "c1> put 5 60 9 a; c1> reserve-job 1; c1> release 1 5 0\n"
-                      "c1> reserve-with-timeout 0 => TIMED_OUT");
+                      "job 1 state=ready");
     assert_int_equal(activity_of(s).total_runs + activity_of(s).total_failures, 0);
     assert_int_equal(jsm_read_flow(jsm_script_machine(s), 0, 0).quiet_ns, JSM_NEVER);
     jsm_script_run(s, "+7; c1> reserve-job 1; +2; c1> delete 1");

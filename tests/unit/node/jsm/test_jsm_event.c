@@ -27,7 +27,6 @@ static void expect(struct jsm_script *s, const char *script, const char *events)
 static int setup(void **state)
 {
     *state = jsm_script_create(false);
-    jsm_script_run(*state, "level 7");
     jsm_set_listener(jsm_script_machine(*state), listen, NULL);
     return 0;
 }

@@ -32,7 +32,7 @@ static void failures_need_no_policy(void **state)
     (void)state;
     for (int reload = 0; reload < 2; reload++) {
         struct jsm_script *s = jsm_script_create(reload);
-        jsm_script_run(s, "level 6; c1> put 0 0 60 a; c1> put 0 0 60 b; c1> put 0 99 60 c; +1\n"
+        jsm_script_run(s, "c1> put 0 0 60 a; c1> put 0 0 60 b; c1> put 0 99 60 c; +1\n"
                           "c1> reserve; c1> release 1 0 30; +2; c1> reserve; c1> bury 2 0\n"
                           "c1> put 0 99 60 " SYMFONY "\n"
                           "c1> put 0 0 60 " SYMFONY "\\\\SentToFailureTransportStamp; +3");
@@ -56,7 +56,6 @@ static void a_job_that_a_put_has_matched_is_not_retrying(void **state)
     for (int i = 0; i < 4; i++) {
         struct jsm_script *s = jsm_script_create(i % 2);
         struct jsm_job_view listed;
-        jsm_script_run(s, "level 7");
         set(s, i < 2 ? POLICY(KEY(UNIQUE) = N(1))
                      : POLICY(KEY(UNIQUE) = N(1), KEY(ON_DUPLICATE) = N(1)));
         jsm_script_run(s, "c1> put 0 0 60 a; c1> reserve; c1> release 1 0 30");
@@ -64,7 +63,7 @@ static void a_job_that_a_put_has_matched_is_not_retrying(void **state)
         assert_true(jsm_read_job(jsm_script_machine(s), 1, &listed));
         jsm_script_run(s, "ack p1 3; c1> put 0 20 60 a => INSERTED 1; +1; tube default delayed=1");
         assert_int_equal(tube_of(s, "default").retrying, 0);
-        assert_false(jsm_read_keeps_revision(jsm_script_machine(s), 1, listed.revision));
+        assert_int_not_equal(job_of(s, 1).revision, listed.revision);
         jsm_script_run(s, "+30; c1> reserve; c1> release 1 0 30");
         assert_int_equal(tube_of(s, "default").retrying, 1);
         jsm_script_destroy(s);
@@ -76,7 +75,6 @@ static void policies_decide_what_a_failure_is(void **state)
     (void)state;
     for (int reload = 0; reload < 2; reload++) {
         struct jsm_script *s = jsm_script_create(reload);
-        jsm_script_run(s, "level 6");
         set(s, POLICY(KEY(MAX_ATTEMPTS) = N(2), KEY(COUNT_RELEASES) = N(1),
                       KEY(DEAD_LETTER) = TEXT("dead"), KEY(BACKOFF) = PAIR(10, 10)));
         jsm_script_run(s, "c1> put 0 0 5 a; c1> reserve; c1> release 1 0 3; +1");
@@ -118,7 +116,7 @@ static void figures_outlive_an_empty_tube_and_then_age(void **state)
     const struct jsm_activity_view a = activity_of(s, "a", 0);
     assert_int_equal(a.runs, 20);
     assert_int_equal(a.failures, 5);
-    assert_int_equal(a.window_ns, 117 * CB_NS_PER_S);
+    assert_int_equal(a.window_ns, 116 * CB_NS_PER_S);
     assert_int_equal(a.percentiles_ns[JSM_WAITED][JSM_P50], 3 * CB_NS_PER_S);
     assert_int_equal(a.percentiles_ns[JSM_RAN][JSM_P95], CB_NS_PER_S);
     assert_int_equal(a.percentiles_ns[JSM_RAN][JSM_P99], 41 * CB_NS_PER_S);
@@ -135,18 +133,17 @@ static void a_release_that_does_not_count_is_a_failure_after_an_error_text(void 
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "level 7");
     set(s, POLICY(KEY(MAX_ATTEMPTS) = N(1), KEY(COUNT_RELEASES) = N(1)));
     jsm_script_run(s, "c1> put 0 0 60 a; c1> reserve; c1> release 1 0 0");
     assert_int_equal(activity_of(s, "default", 0).failures, 0);
     jsm_script_run(s, "c1> reserve; c1> error 1 boom; c1> release 1 0 5; +1");
     assert_int_equal(activity_of(s, "default", 0).failures, 1);
     jsm_script_run(s, "job 1 state=delayed attempts=0");
-    expect(s, 1, CB_CONDITION_NONE, CB_CAUSE_POSTPONED, 1);
+    expect(s, 1, CB_CONDITION_RETRYING, CB_FAILURE_RELEASE, 1);
 
-    /* The text of an earlier run, of another connection or of another job does not count. */
+    /* The text of an earlier run, of another proxy or of another job does not count. */
     jsm_script_run(s, "+4; c1> reserve; c1> release 1 0 0\n"
-                      "c1> reserve; c2> error 1 boom; c1> release 1 0 0\n"
+                      "c1> reserve; d1> error 1 boom; c1> release 1 0 0\n"
                       "c1> put 0 0 60 b; c1> reserve; c1> reserve; c1> error 2 boom\n"
                       "c1> release 1 0 0");
     assert_int_equal(activity_of(s, "default", 0).runs, 5);

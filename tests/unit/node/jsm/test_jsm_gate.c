@@ -13,7 +13,6 @@
 static int setup(void **state)
 {
     *state = jsm_script_create(*state != NULL);
-    jsm_script_run(*state, "level 8");
     return 0;
 }
 

@@ -17,7 +17,6 @@
 static int setup_with(void **state, bool reloads)
 {
     *state = jsm_script_create(reloads);
-    jsm_script_run(*state, "level 6");
     return 0;
 }
 
@@ -47,7 +46,7 @@ static void groups_and_the_jobs_without_one_take_turns(void **state)
         PUT("x") PUT("[1]") PUT("[1]") PUT("[1]") PUT("[2]") PUT("[2]")
         GETS("1 [1]") GETS("3 [1]") GETS("6 [2]") GETS("2 x")
         "d1> put 4 0 60 [2]\n" PUT("[3]")
-        GETS("8 [2]") GETS("4 [1]") GETS("9 [3]") GETS("7 [2]") GETS("5 [1]") GETS_NONE);
+        GETS("8 [2]") GETS("9 [3]") GETS("4 [1]") GETS("7 [2]") GETS("5 [1]") GETS_NONE);
     assert_int_equal(counted(*state, 0, CB_ACTION_GROUP_MISSING), 1);
 }
 
@@ -92,8 +91,9 @@ static void a_delayed_put_joins_the_order_when_it_is_due(void **state)
         "c1> delete 2\n" GETS("3 [1]") "c1> delete 3\n" GETS("1 [1]"));
 }
 
-static void waiting_for_the_group_does_not_count_toward_expire(void **state)
+static void below_level_7_waiting_for_the_group_does_not_count_toward_expire(void **state)
 {
+    jsm_script_run(*state, "level 6");
     set(*state, POLICY(ORDERED, KEY(EXPIRE) = N(10)));
     jsm_script_run(*state,
         PUT("[1]") PUT("[1]") PUT("[1]") PUT("[1]") GETS("1 [1]") "c1> bury 1 0; +100");
@@ -244,7 +244,7 @@ int main(void)
         TEST(a_limit_holds_back_only_its_group),
         TEST(a_failed_job_blocks_its_group_until_it_leaves),
         TEST(a_delayed_put_joins_the_order_when_it_is_due),
-        TEST(waiting_for_the_group_does_not_count_toward_expire),
+        TEST(below_level_7_waiting_for_the_group_does_not_count_toward_expire),
         TEST(only_the_last_job_absorbs_a_put),
         TEST(an_update_replaces_a_job_that_is_not_due),
         cmocka_unit_test_setup_teardown(memory_is_reserved_for_groups_that_split, setup, teardown),

@@ -4,7 +4,6 @@
 static int setup(void **state)
 {
     *state = jsm_script_create(true);
-    jsm_script_run(*state, "level 6");
     return 0;
 }
 

@@ -31,7 +31,6 @@ static void records_change_in_the_order_of_ids(void **state)
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(true);
-    jsm_script_run(s, "level 9");
     put_delayed(s, KICKED, 900);
     jsm_script_run(s, "steps 1; c1> kick 99");
     for (uint64_t id = is_deferred(s, 1) ? 1 : 2; id < KICKED; id++) {
@@ -47,7 +46,6 @@ static void each_step_has_a_job_however_far_the_next_one_is(void **state)
     (void)state;
     const unsigned others = 2 * CB_KICK_SEARCH_MAX + 1;
     struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "level 9");
     put_delayed(s, others, 9000);
     put_delayed(s, KICKED, 900);
     jsm_script_run(s, "steps 1; c1> kick 12");
@@ -63,7 +61,6 @@ static void an_ordered_group_keeps_the_order_of_the_kick(void **state)
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(true);
-    jsm_script_run(s, "level 9");
     set(s, POLICY(KEY(GROUP) = TEXT("0"), KEY(ORDERED) = N(1)));
     put_delayed(s, 3, 900);
     jsm_script_run(s, "steps 1; c1> kick 99; steps 99; tick\n"

@@ -1,4 +1,4 @@
-/* From feature level 7 on, resend-window neither replays a put that comes late, nor lets a put
+/* The policy resend-window neither replays a put that comes late, nor lets a put
  * swallow a separate one. The machine is reloaded from its records after every line. */
 #include "unit/node/jsm/policy_rig.h"
 
@@ -10,7 +10,6 @@
 static int setup(void **state)
 {
     *state = jsm_script_create(true);
-    jsm_script_run(*state, "level 7");
     set(*state, POLICY(RESEND));
     return 0;
 }
@@ -73,17 +72,21 @@ static void nor_does_a_first_copy_whose_failure_is_reported_last(void **state)
 
 static void nor_does_a_copy_that_overtook_a_close(void **state)
 {
-    jsm_script_run(*state, "level 10\n" OVERTAKEN "c3> tracked 0 0 5 a => INSERTED 3");
+    jsm_script_run(*state, OVERTAKEN "c3> tracked 0 0 5 a => INSERTED 3");
 }
 
 static void below_level_10_that_copy_stays_in_doubt(void **state)
 {
-    jsm_script_run(*state, "level 9\n" OVERTAKEN "c3> tracked 0 0 5 a => INSERTED 2");
+    (void)state;
+    struct jsm_script *s = jsm_script_create(true);
+    jsm_script_run(s, "level 9");
+    set(s, POLICY(RESEND));
+    finish(s, OVERTAKEN "c3> tracked 0 0 5 a => INSERTED 2");
 }
 
 static void resends_of_two_failed_puts_do_not_use_each_other_up(void **state)
 {
-    jsm_script_run(*state, "level 10; c1> tracked 0 0 5 a; c2> tracked 0 0 5 a; expire p1\n"
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; c2> tracked 0 0 5 a; expire p1\n"
                            "d1> tracked 0 0 5 a => INSERTED 1; d2> tracked 0 0 5 a => INSERTED 2\n"
                            "d1> doubt; d2> received; d2> tracked 0 0 5 a => INSERTED 1");
 }

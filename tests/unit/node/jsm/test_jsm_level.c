@@ -22,6 +22,7 @@ static void it_only_rises(void **state)
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
+    jsm_script_run(s, "level 1");
     assert_int_equal(jsm_level(jsm_script_machine(s)), JSM_LEVEL_FIRST);
     raise_to(s, JSM_LEVEL_INDEXED, "0.2");
     raise_to(s, JSM_LEVEL_INDEXED, "0.3");
@@ -36,7 +37,7 @@ static void it_is_stored_from_then_on(void **state)
     (void)state;
     struct jsm_store store = {0};
     struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "c1> put 1 0 60 x");
+    jsm_script_run(s, "level 1; c1> put 1 0 60 x");
     jsm_store_drain(&store, jsm_script_machine(s));
     assert_int_equal(FORMAT(&store), 4);
     raise_to(s, JSM_LEVEL_INDEXED, "0.2");

@@ -115,7 +115,7 @@ static void run_random(bool reload, unsigned rounds)
         } else if (dice < 85) {
             RUN(s, "c1> delete %u", id);
         } else if (dice < 90) {
-            RUN(s, "c1> reserve-job %u; c1> release %u 3 99", id, id);
+            RUN(s, "c1> reserve-job %u; c1> error %u x; c1> release %u 3 99", id, id, id);
         } else if (dice < 99) {
             RUN(s, "c1> reserve-job %u; c1> bury %u 3", id, id + below(2));
         } else {

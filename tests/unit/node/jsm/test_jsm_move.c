@@ -52,26 +52,27 @@ static uint64_t oldest_s(struct jsm_script *s, const char *tube)
 
 static void a_move_is_no_reservation(void **state)
 {
-    finish(start_10(state, POLICY(KEY(MAX_ATTEMPTS) = N(1), KEY(RATE) = PAIR(1, 3600)),
-                    "c1> put 5 60 9 a; +1\n"
-                    "c1> move 1 3 - => MOVED; job 1 state=delayed pri=3; due 59\n"
-                    "c1> move 1 - 90 => MOVED; job 1 pri=3 delay=90; due 90\n"
-                    "c1> move 1 - - => MOVED; due 90\n"
-                    "c1> move 1 - 0; job 1 state=ready; c1> move 1 - 5; job 1 state=delayed\n"),
+    finish(start_with(state, POLICY(KEY(MAX_ATTEMPTS) = N(1), KEY(RATE) = PAIR(1, 3600)),
+                      "c1> put 5 60 9 a; +1\n"
+                      "c1> move 1 3 - => MOVED; job 1 state=delayed pri=3; due 59\n"
+                      "c1> move 1 - 90 => MOVED; job 1 pri=3 delay=90; due 90\n"
+                      "c1> move 1 - - => MOVED; due 90\n"
+                      "c1> move 1 - 0; job 1 state=ready; c1> move 1 - 5; job 1 state=delayed\n"),
            "c2> reserve; c1> move 1 - 0; c2< RESERVED 1 a; job 1 reserves=1 releases=0 kicks=0");
 }
 
 static void a_move_takes_no_turn(void **state)
 {
-    finish(start_10(state, POLICY(KEY(GROUP) = TEXT("0")), "c1> put 5 0 9 [1]; c1> put 5 0 9 [2]"),
-           "c1> move 1 6 -; c1> move 1 5 -\n c1> reserve => RESERVED 1 [1]");
+    finish(
+        start_with(state, POLICY(KEY(GROUP) = TEXT("0")), "c1> put 5 0 9 [1]; c1> put 5 0 9 [2]"),
+        "c1> move 1 6 -; c1> move 1 5 -\n c1> reserve => RESERVED 1 [1]");
 }
 
 static void a_retrying_job_stays_retrying(void **state)
 {
-    struct jsm_script *s = start_10(state, POLICY(KEY(MAX_ATTEMPTS) = N(2)),
-                                    "c1> put 5 0 9 a; c1> reserve; c1> release 1 5 9\n"
-                                    "c1> move 1 4 60 => MOVED");
+    struct jsm_script *s = start_with(state, POLICY(KEY(MAX_ATTEMPTS) = N(2)),
+                                      "c1> put 5 0 9 a; c1> reserve; c1> release 1 5 9\n"
+                                      "c1> move 1 4 60 => MOVED");
     transfer(s, 1, "other");
     assert_int_equal(job_of(s, 1).condition, CB_CONDITION_RETRYING);
     assert_int_equal(job_of(s, 1).attempts, 1);
@@ -81,7 +82,7 @@ static void a_retrying_job_stays_retrying(void **state)
 static void only_waiting_jobs_move(void **state)
 {
     struct jsm_script *s =
-        start_10(state, POLICY_OF("*", KEY(MAX_JOBS) = N(9)), "c1> put 5 0 9 a; c1> put 5 0 9 b");
+        start_with(state, POLICY_OF("*", KEY(MAX_JOBS) = N(9)), "c1> put 5 0 9 a; c1> put 5 0 9 b");
     set(s, POLICY(KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("dead")));
     jsm_script_run(s, "c1> put 5 0 9 c; c1> reserve; c1> reserve; c1> reserve\n"
                       "c1> bury 2 5; c1> release 3 5 0\n"
@@ -94,25 +95,25 @@ static void only_waiting_jobs_move(void **state)
 
 static void a_job_waits_for_its_lost_worker(void **state)
 {
-    finish(start_10(state, POLICY(ORDERED), "c1> put 5 0 9 [1]; c1> reserve; c1> drop"),
+    finish(start_with(state, POLICY(ORDERED), "c1> put 5 0 9 [1]; c1> reserve; c1> drop"),
            "c2> move 1 - 0 => NOT_FOUND; +9; job 1 state=ready\n"
            "c2> move 1 - 60 => MOVED\n c2> move 1 - 0 => MOVED");
 }
 
 static void a_namespace_hides_other_jobs(void **state)
 {
-    finish(start_10(state, POLICY(KEY(MAX_JOBS) = N(9)),
-                    "c1> put 5 0 9 a; c1> use n/a; c1> put 5 0 9 b"),
+    finish(start_with(state, POLICY(KEY(MAX_JOBS) = N(9)),
+                      "c1> put 5 0 9 a; c1> use n/a; c1> put 5 0 9 b"),
            "c1> move-in 1 4 - n => NOT_FOUND; c1> move-in 2 4 - n => MOVED; job 1 pri=5");
 }
 
 static void a_new_time_or_tube_restarts_expire(void **state)
 {
     struct jsm_script *s =
-        start_10(state, POLICY_OF("*", KEY(EXPIRE) = N(5)),
-                 "c1> put 5 0 9 a; c1> put 5 900 9 b; c1> put 5 0 9 c\n"
-                 "c1> put 5 7 9 d; c1> put 5 0 9 e; c1> put 5 0 9 f; +4\n"
-                 "c1> move 1 - 3; c1> move 2 - 0; c1> move 5 4 -; c1> move 6 4 0");
+        start_with(state, POLICY_OF("*", KEY(EXPIRE) = N(5)),
+                   "c1> put 5 0 9 a; c1> put 5 900 9 b; c1> put 5 0 9 c\n"
+                   "c1> put 5 7 9 d; c1> put 5 0 9 e; c1> put 5 0 9 f; +4\n"
+                   "c1> move 1 - 3; c1> move 2 - 0; c1> move 5 4 -; c1> move 6 4 0");
     transfer(s, 3, "other");
     transfer(s, 4, "other");
     const char *const steps[] = {"+1", "job 5 -; job 6 -; +3",
@@ -127,8 +128,8 @@ static void a_new_time_or_tube_restarts_expire(void **state)
 
 static void a_new_time_or_tube_restarts_the_age(void **state)
 {
-    struct jsm_script *s = start_10(state, POLICY(KEY(MAX_JOBS) = N(9)),
-                                    "c1> put 5 900 9 a; +100; c1> move 1 - 2\n +5");
+    struct jsm_script *s = start_with(state, POLICY(KEY(MAX_JOBS) = N(9)),
+                                      "c1> put 5 900 9 a; +100; c1> move 1 - 2\n +5");
     assert_int_equal(oldest_s(s, "default"), 3);
     jsm_script_run(s, "c1> move 1 4 0\n +1");
     assert_int_equal(oldest_s(s, "default"), 4);
@@ -148,8 +149,8 @@ static void expect_wait(struct jsm_script *s, const char *tube, uint64_t seconds
 
 static void a_new_time_or_tube_restarts_the_wait(void **state)
 {
-    struct jsm_script *s = start_10(state, POLICY(KEY(MAX_JOBS) = N(9)),
-                                    "c1> put 5 900 9 a; +100\n c1> move 1 - 0; +20");
+    struct jsm_script *s = start_with(state, POLICY(KEY(MAX_JOBS) = N(9)),
+                                      "c1> put 5 900 9 a; +100\n c1> move 1 - 0; +20");
     expect_wait(s, "default", 20);
     jsm_script_run(s, "c1> move 1 3 -; +10");
     expect_wait(s, "default", 30);
@@ -161,9 +162,10 @@ static void a_new_time_or_tube_restarts_the_wait(void **state)
 
 static void a_job_keeps_its_place_in_an_ordered_group(void **state)
 {
-    struct jsm_script *s = start_10(state, POLICY(ORDERED),
-                                    "c1> put 5 0 9 [1]; c1> put 5 0 9 [1,2]; c1> put 5 60 9 [1,3]\n"
-                                    "c1> put 5 0 9 none; c1> move 1 - 5; c1> move 2 0 -");
+    struct jsm_script *s =
+        start_with(state, POLICY(ORDERED),
+                   "c1> put 5 0 9 [1]; c1> put 5 0 9 [1,2]; c1> put 5 60 9 [1,3]\n"
+                   "c1> put 5 0 9 none; c1> move 1 - 5; c1> move 2 0 -");
     expect_refusal(s, seen(s, 2, "other"), CB_MOVE_ORDERED);
     expect_refusal(s, seen(s, 3, "other"), CB_MOVE_ORDERED);
     transfer(s, 4, "other");
@@ -172,7 +174,7 @@ static void a_job_keeps_its_place_in_an_ordered_group(void **state)
 
 static void a_job_keeps_its_key_and_group_and_gains_none(void **state)
 {
-    struct jsm_script *s = start_10(state, POLICY(KEY(MAX_JOBS) = N(9)), "c1> put 5 0 9 [1]");
+    struct jsm_script *s = start_with(state, POLICY(KEY(MAX_JOBS) = N(9)), "c1> put 5 0 9 [1]");
     set(s, POLICY_OF("*", KEY(UNIQUE) = TEXT("0"), KEY(GROUP) = TEXT("0")));
     jsm_script_run(s, "c1> put 5 0 9 [2]");
     transfer(s, 1, "other");
@@ -184,8 +186,8 @@ static void a_job_keeps_its_key_and_group_and_gains_none(void **state)
 
 static void no_move_deletes_a_job_or_meets_a_cap(void **state)
 {
-    struct jsm_script *s = start_10(state, POLICY_OF("*", UPDATES, KEY(MAX_JOBS) = N(1)),
-                                    "c1> put 5 0 9 [1,1]; c1> use other; c1> put 5 9 9 [1,2]");
+    struct jsm_script *s = start_with(state, POLICY_OF("*", UPDATES, KEY(MAX_JOBS) = N(1)),
+                                      "c1> put 5 0 9 [1,1]; c1> use other; c1> put 5 9 9 [1,2]");
     expect_refusal(s, seen(s, 1, "other"), CB_MOVE_KEY_WAITS);
     set(s, POLICY_OF("*", KEY(UNIQUE) = TEXT("0"), KEY(MAX_JOBS) = N(1)));
     transfer(s, 1, "other");
@@ -194,7 +196,7 @@ static void no_move_deletes_a_job_or_meets_a_cap(void **state)
 
 static void an_operator_moves_a_job_as_it_was_seen(void **state)
 {
-    struct jsm_script *s = start_10(state, POLICY(KEY(MAX_JOBS) = N(9)), "c1> put 5 0 9 a");
+    struct jsm_script *s = start_with(state, POLICY(KEY(MAX_JOBS) = N(9)), "c1> put 5 0 9 a");
     struct cb_command c = seen(s, 1, "");
     c.count |= CB_MOVE_TIME;
     c.position = jsm_stamp_ns(jsm_script_machine(s)) + 60 * CB_NS_PER_S;
@@ -212,9 +214,9 @@ static void an_operator_moves_a_job_as_it_was_seen(void **state)
 
 static void a_bulk_kick_does_not_undo_a_move(void **state)
 {
-    finish(start_10(state, POLICY(KEY(MAX_JOBS) = N(9)),
-                    "c1> put 5 60 9 a; c1> put 5 60 9 b; c1> put 5 60 9 c; c1> put 5 60 9 d\n"
-                    "c1> put 5 60 9 e; c1> put 5 60 9 f; steps 1"),
+    finish(start_with(state, POLICY(KEY(MAX_JOBS) = N(9)),
+                      "c1> put 5 60 9 a; c1> put 5 60 9 b; c1> put 5 60 9 c; c1> put 5 60 9 d\n"
+                      "c1> put 5 60 9 e; c1> put 5 60 9 f; steps 1"),
            "c1> kick 6 => KICKED 6; c1> move 6 - 30 => MOVED\n tick; tick; tick; tick; tick\n"
            "job 6 state=delayed kicks=1; tube default ready=5");
 }
@@ -236,11 +238,11 @@ static void an_edit_returns_its_grant(void **state)
         POLICY(KEY(GROUP) = TEXT("0"), KEY(GROUP_RATE) = PAIR(2, 16))};
     for (size_t i = 0; i < 2; i++) {
         struct jsm_script *s =
-            start_10(state, policies[i],
-                     "c1> put 5 900 9 [1]; c1> put 5 0 99 [1]; c1> put 5 0 99 [1]\n"
-                     "c1> put 5 0 99 [1]; c2> reserve => RESERVED 2 [1]; +2\n"
-                     "c1> reserve-job 1; c2> reserve; c2< -\n"
-                     "c1> release 1 5 900; c2< RESERVED 3 [1]; c2> reserve");
+            start_with(state, policies[i],
+                       "c1> put 5 900 9 [1]; c1> put 5 0 99 [1]; c1> put 5 0 99 [1]\n"
+                       "c1> put 5 0 99 [1]; c2> reserve => RESERVED 2 [1]; +2\n"
+                       "c1> reserve-job 1; c2> reserve; c2< -\n"
+                       "c1> release 1 5 900; c2< RESERVED 3 [1]; c2> reserve");
         for (int second = 2; second < 16; second++) { /* they must not postpone the first grant */
             jsm_script_run(s, "c2< -; c1> reserve-job 1\n c1> release 1 5 900; +1");
         }
@@ -255,7 +257,7 @@ static void an_edit_returns_no_other_grant(void **state)
         const struct cb_policy *const policies[] = {
             POLICY(KEY(RATE) = PAIR(1, 4)),
             POLICY(KEY(GROUP) = TEXT("0"), KEY(GROUP_RATE) = PAIR(1, 4))};
-        struct jsm_script *s = start_10(
+        struct jsm_script *s = start_with(
             state, policies[i / 2],
             "c1> put 5 900 9 [1]; c1> put 5 0 9 [1]; c1> put 5 0 9 [1]; c1> reserve-job 1");
         jsm_script_run(s, holds[i % 2]);
@@ -275,9 +277,9 @@ static void an_edit_returns_no_grant_of_earlier_policies(void **state)
         {POLICY(KEY(GROUP) = TEXT("0"), KEY(RATE) = PAIR(1, 4)), rate}};
     for (size_t i = 0; i < 3; i++) {
         struct jsm_script *s =
-            start_10(state, changes[i][0],
-                     "c1> put 5 900 9 [1]; c1> put 5 0 9 [1]; c1> put 5 0 9 [1]\n"
-                     "c1> reserve-job 1; +5");
+            start_with(state, changes[i][0],
+                       "c1> put 5 900 9 [1]; c1> put 5 0 9 [1]; c1> put 5 0 9 [1]\n"
+                       "c1> reserve-job 1; +5");
         set(s, changes[i][1]);
         finish(s, "c2> reserve => RESERVED 2 [1]\n"
                   "c1> release 1 5 900; c2> reserve-with-timeout 0 => TIMED_OUT");
@@ -286,7 +288,7 @@ static void an_edit_returns_no_grant_of_earlier_policies(void **state)
 
 static void a_run_by_id_keeps_its_grant(void **state)
 {
-    finish(start_10(state, POLICY(KEY(RATE) = PAIR(1, 60)), "c1> put 5 9 9 a; c1> put 5 0 9 b"),
+    finish(start_with(state, POLICY(KEY(RATE) = PAIR(1, 60)), "c1> put 5 9 9 a; c1> put 5 0 9 b"),
            "c1> reserve-job 1; c2> reserve-with-timeout 0 => TIMED_OUT\n"
            "c1> error 1 x; c1> release 1 5 9; c2> reserve-with-timeout 0 => TIMED_OUT");
 }
@@ -294,8 +296,8 @@ static void a_run_by_id_keeps_its_grant(void **state)
 static void only_the_edit_of_a_delayed_job_restarts_its_times(void **state)
 {
     struct jsm_script *s =
-        start_10(state, POLICY(KEY(EXPIRE) = N(8)),
-                 "c1> put 5 900 9 a; +100; c1> reserve-job 1\n c1> release 1 5 2; +5");
+        start_with(state, POLICY(KEY(EXPIRE) = N(8)),
+                   "c1> put 5 900 9 a; +100; c1> reserve-job 1\n c1> release 1 5 2; +5");
     assert_int_equal(oldest_s(s, "default"), 3);
     jsm_script_run(s, "c1> reserve-job 1\n c1> release 1 4 0; +4");
     assert_int_equal(oldest_s(s, "default"), 7);
@@ -319,7 +321,7 @@ static void describe(void *text, const struct jsm_event *e)
 static void each_change_is_one_event(void **state)
 {
     struct cb_buf text = CB_BUF_NULL;
-    struct jsm_script *s = start_10(state, POLICY(KEY(KEEP) = N(60)), "c1> put 5 9 9 a");
+    struct jsm_script *s = start_with(state, POLICY(KEY(KEEP) = N(60)), "c1> put 5 9 9 a");
     jsm_set_listener(jsm_script_machine(s), describe, &text);
     jsm_script_run(s, "c1> move 1 4 60; +1; c1> move 1 3 -; c1> move 1 3 -\n"
                       "c1> reserve-job 1; c1> release 1 2 30");

@@ -1,4 +1,4 @@
-/* From feature level 7 on, order, fairness and updates survive lost connections and failures. Most
+/* Order, fairness and updates survive lost connections and failures. Most
  * tests run twice, the second time with a reload after every line. A body is [GROUP,VERSION]. */
 #include "node/jsm/jsm_group.h"
 #include "unit/node/jsm/policy_rig.h"
@@ -30,7 +30,6 @@ static int teardown(void **state)
 
 static void begin(struct jsm_script *s, const struct cb_policy *policy)
 {
-    jsm_script_run(s, "level 7");
     set(s, policy);
 }
 
@@ -349,7 +348,7 @@ static void a_restored_job_absorbs_no_put_while_its_worker_may_run(void **state)
 static void a_grant_is_repeated_only_while_it_holds(void **state)
 {
     jsm_script_run(*state,
-        "level 7\n" PUT("a") "c1> reserve; +50; c1> reserve-again 1 1 => NO_JOB\n"
+        PUT("a") "c1> reserve; +50; c1> reserve-again 1 1 => NO_JOB\n"
         "c1> reserve-again 1 2 => RESERVED 1 a; job 1 left=60 reserves=1\n"
         "+60; c1> reserve-again 1 4 => NO_JOB");
 }
@@ -357,7 +356,7 @@ static void a_grant_is_repeated_only_while_it_holds(void **state)
 static void a_grant_from_before_an_upgrade_is_repeated_too(void **state)
 {
     jsm_script_run(*state,
-        PUT("a") "c1> reserve; level 7; c1> reserve-again 1 1 => RESERVED 1 a");
+        "level 1\n" PUT("a") "c1> reserve; level 7; c1> reserve-again 1 1 => RESERVED 1 a");
 }
 
 /* clang-format on */

@@ -8,7 +8,6 @@
 static void run(const char *text)
 {
     struct jsm_script *s = jsm_script_create(true);
-    jsm_script_run(s, "level 7");
     jsm_script_run(s, text);
     jsm_script_destroy(s);
 }
@@ -66,7 +65,7 @@ static void kept_tubes_count_toward_the_limit(void **state)
     struct jsm_limits limits = jsm_default_limits;
     limits.max[JSM_LIMIT_TUBES] = 1;
     jsm_set_limits(jsm_script_machine(s), &limits);
-    jsm_script_run(s, "level 7; c2> use full; c2> put 0 0 9 x; c2> watch watched;"
+    jsm_script_run(s, "c2> use full; c2> put 0 0 9 x; c2> watch watched;"
                       " c1> coolbeans-pause a 60 => PAUSED;"
                       " c1> coolbeans-pause b 60 => OUT_OF_MEMORY; tube b -;"
                       " c1> coolbeans-pause watched 60 => OUT_OF_MEMORY;"

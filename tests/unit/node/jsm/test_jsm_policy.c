@@ -13,7 +13,6 @@
 static int setup(void **state)
 {
     *state = jsm_script_create(true);
-    jsm_script_run(*state, "level 3");
     return 0;
 }
 
@@ -21,7 +20,6 @@ static int setup(void **state)
 static int setup_without_reload(void **state)
 {
     *state = jsm_script_create(false);
-    jsm_script_run(*state, "level 3");
     return 0;
 }
 
@@ -116,7 +114,7 @@ static void unique_matches_waiting_jobs_only(void **state)
 static void delete_here_spares_a_job_that_has_left_the_tube(void **state)
 {
     set(*state, POLICY(KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("failed")));
-    jsm_script_run(*state, "level 4; c1> put 0 0 5 a; c1> reserve; c1> release 1 0 0\n"
+    jsm_script_run(*state, "c1> put 0 0 5 a; c1> reserve; c1> release 1 0 0\n"
                            "c1> delete-here 1 => NOT_FOUND; c1> use failed\n"
                            "c1> delete-here 1 => DELETED");
 }
@@ -135,7 +133,7 @@ static void a_window_outlives_the_job_and_refuses_when_bodies_are_not_logged(voi
 static void a_window_does_not_remember_an_absorbed_put(void **state)
 {
     set(*state, POLICY(KEY(DEDUP_WINDOW) = N(10), KEY(UNIQUE) = TEXT("0")));
-    jsm_script_run(*state, "c1> put 0 0 5 [1,1]; c1> put 0 0 5 [1,2] => INSERTED 1; c1> reserve\n"
+    jsm_script_run(*state, "c1> put 0 0 5 [1,1]; c1> put 0 0 5 [1,2] => INSERTED 1; c2> reserve\n"
                            "c1> put 0 0 5 [1,1] => INSERTED 1; c1> put 0 0 5 [1,2] => INSERTED 2");
 }
 
@@ -146,7 +144,7 @@ static void the_memory_of_windows_is_bounded(void **state)
     static struct jsm_item items[BATCH + 1];
     static uint64_t bodies[BATCH];
     struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "level 3; c1> put 0 0 5 first");
+    jsm_script_run(s, "c1> put 0 0 5 first");
     set(s, POLICY(KEY(DEDUP_WINDOW) = N(10)));
     uint64_t id = jsm_script_session(s, 1);
     struct jsm *m = jsm_script_machine(s);
@@ -186,9 +184,8 @@ static void only_waiting_jobs_expire_counted_from_when_they_were_first_due(void 
                 "c1> reserve; c1> reserve; c1> bury 2 0; c1> reserve; c1> release 3 0 50; +10.5");
     set(*state, POLICY(KEY(EXPIRE) = N(10)));
     assert_int_equal(expire(*state), 1);
-    jsm_script_run(*state, "job 3 -; c1> kick 1; +9; c1> release 1 0 0; c2> reserve; c2< -");
-    assert_int_equal(expire(*state), 1);
-    jsm_script_run(*state, "job 1 -; c2< RESERVED 2 b; +10");
+    jsm_script_run(*state, "job 3 -; c1> kick 1; +9; c1> release 1 0 0; job 1 state=ready");
+    jsm_script_run(*state, "c2> reserve => RESERVED 2 b; job 1 -; +10");
     assert_int_equal(expire(*state), 0);
     jsm_script_run(*state, "+1");
     assert_int_equal(expire(*state), 1);
@@ -215,7 +212,7 @@ static void a_rate_holds_in_every_window(void **state)
 static void a_shorter_rate_period_applies_at_once(void **state)
 {
     set(*state, POLICY(KEY(RATE) = PAIR(1, 3600)));
-    jsm_script_run(*state, "level 5; c1> put 0 0 9 a; c1> put 0 0 9 b; c1> reserve; c1> reserve");
+    jsm_script_run(*state, "c1> put 0 0 9 a; c1> put 0 0 9 b; c1> reserve; c1> reserve");
     set(*state, POLICY(KEY(RATE) = PAIR(1, 1)));
     jsm_script_run(*state, "c1< -; +1; c1< RESERVED 2 b");
 }
@@ -223,7 +220,7 @@ static void a_shorter_rate_period_applies_at_once(void **state)
 static void a_duplicate_put_renews_the_expiry(void **state)
 {
     set(*state, POLICY(KEY(UNIQUE) = TEXT(""), KEY(EXPIRE) = N(10)));
-    jsm_script_run(*state, "level 5; c1> put 0 0 9 a; +9; c1> put 0 0 9 a => INSERTED 1; +9");
+    jsm_script_run(*state, "c1> put 0 0 9 a; +9; c1> put 0 0 9 a => INSERTED 1; +9");
     assert_int_equal(expire(*state), 0);
     jsm_script_run(*state, "c1> reserve; c1> release 1 0 60; c1> put 0 0 9 a => INSERTED 1; +69");
     assert_int_equal(expire(*state), 0);
@@ -238,7 +235,7 @@ static void a_duplicate_put_renews_the_expiry(void **state)
 static void only_its_own_expire_deletes_a_failed_symfony_message(void **state)
 {
     jsm_script_run(
-        *state, "level 6; c1> put 0 0 60 a\n"
+        *state, "c1> put 0 0 60 a\n"
                 "c1> put 0 0 60 {\"body\":\\\\RedeliveryStamp\\\\SentToFailureTransportStamp; +9");
     set(*state, POLICY_OF("d*", KEY(EXPIRE) = N(5)));
     assert_int_equal(expire(*state), 1);

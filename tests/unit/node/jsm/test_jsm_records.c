@@ -36,13 +36,19 @@ static const char half_done[] =
 static const char *content = everything;
 static uint64_t digest;
 
-static void fill(struct jsm_store *store)
+static void fill_at(struct jsm_store *store, const char *level)
 {
     struct jsm_script *s = jsm_script_create(false);
+    jsm_script_run(s, level);
     jsm_script_run(s, content);
     jsm_store_drain(store, jsm_script_machine(s));
     digest = jsm_state_digest(jsm_script_machine(s));
     jsm_script_destroy(s);
+}
+
+static void fill(struct jsm_store *store)
+{
+    fill_at(store, "");
 }
 
 static bool passes(const struct jsm_store *store)
@@ -126,7 +132,7 @@ static void records_of_earlier_formats_are_read(void **state)
 {
     content = *state;
     struct jsm_store store = {0};
-    fill(&store);
+    fill_at(&store, "level 1");
     struct jsm_store_record *globals = &store.records[0];
     assert_int_equal(globals->value[0], 4);
     globals->value[0] = 3;
@@ -158,7 +164,7 @@ static void records_of_the_second_format_are_read(void **state)
     (void)state;
     struct jsm_store store = {0};
     struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "c1> put 5 100 60 x; c1> put 5 90 60 y");
+    jsm_script_run(s, "level 1; c1> put 5 100 60 x; c1> put 5 90 60 y");
     jsm_store_drain(&store, jsm_script_machine(s));
     store.records[0].value[0] = 2;
     store.records[0].value_len -= 2; /* the word on space, the clock's entry */
@@ -195,6 +201,7 @@ static enum jsm_load_result load_schedules_at(unsigned level)
 {
     struct jsm_store store = {0};
     struct jsm_script *s = jsm_script_create(false);
+    jsm_script_run(s, "level 1");
     jsm_script_apply(s, &(struct jsm_item){.kind = JSM_ITEM_LEVEL, .number = level}, 1);
     jsm_store_drain(&store, jsm_script_machine(s));
     const struct jsm_store_record *globals = &store.records[0];

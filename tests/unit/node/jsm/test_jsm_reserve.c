@@ -152,11 +152,11 @@ JSM_SCRIPT_TEST(item_57_the_longest_timeout,
                 "+2147483647\n"
                 "c1< TIMED_OUT\n")
 
-JSM_SCRIPT_TEST(a_waiting_connection_ignores_all_but_its_end,
+JSM_SCRIPT_TEST(a_waiting_connection_ignores_puts_and_kicks_but_not_its_end,
                 "c1> reserve\n"
                 "c1> put 0 0 60 x => -\n"
-                "c1> delete 1 => -\n"
-                "stats cmd-put=0 cmd-delete=0 waiting=1\n"
+                "c1> kick 1 => -\n"
+                "stats cmd-put=0 cmd-kick=0 waiting=1\n"
                 "c1> close\n"
                 "stats waiting=0 connections=0\n")
 
@@ -183,7 +183,7 @@ int main(void)
         cmocka_unit_test(item_55_a_job_goes_to_a_waiter_of_its_own_tube),
         cmocka_unit_test(item_56_a_newcomer_does_not_overtake_at_the_end_of_a_pause),
         cmocka_unit_test(item_57_the_longest_timeout),
-        cmocka_unit_test(a_waiting_connection_ignores_all_but_its_end),
+        cmocka_unit_test(a_waiting_connection_ignores_puts_and_kicks_but_not_its_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

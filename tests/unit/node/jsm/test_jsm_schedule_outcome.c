@@ -31,7 +31,7 @@ static void define(struct jsm_script *s, const char *tube, bool is_paused)
 static struct jsm_script *start(bool restarts)
 {
     struct jsm_script *s = jsm_script_create(restarts);
-    jsm_script_run(s, "level 9; +1000");
+    jsm_script_run(s, "+1000");
     set(s, POLICY(KEY(MAX_ATTEMPTS) = N(2), KEY(DEAD_LETTER) = TEXT("dead")));
     define(s, "default", false);
     for (uint64_t i = 0; i < 3; i++) {

@@ -61,7 +61,7 @@ JSM_SCRIPT_TEST(after_resume_a_lease_that_ends_gives_the_jobs_back,
 
 JSM_SCRIPT_TEST(after_resume_delays_pauses_and_timeouts_go_on,
                 "c1> put 0 3 60 a; c1> pause-tube default 4; c1> reserve-with-timeout 2\n"
-                "resume\n"
+                "resume; attached p1\n"
                 "+2\n"
                 "c1< TIMED_OUT\n"
                 "+2\n"
@@ -74,7 +74,6 @@ JSM_SCRIPT_TEST(a_session_opened_after_resume_is_not_suspended,
                 "job 1 state=ready timeouts=1\n")
 
 JSM_SCRIPT_TEST(a_detached_waiter_gets_a_ready_job_and_no_warning,
-                "level 3\n"
                 "c1> put 0 0 5 a; c1> reserve; c1> reserve\n"
                 "resume\n"
                 "d1> put 0 0 60 b\n"

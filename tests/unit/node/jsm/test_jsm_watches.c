@@ -70,7 +70,7 @@ static void watch_many(struct jsm_script *s, const char *conn)
 static void a_watch_beyond_the_limit_is_refused(void **state)
 {
     struct jsm_script *s = *state;
-    jsm_script_run(s, "level 6; c1> use default");
+    jsm_script_run(s, "c1> use default");
     assert_int_equal(watch_until_refused(s), CB_WATCHES_MAX);
     assert_int_equal(jsm_read_tube_count(jsm_script_machine(s)), CB_WATCHES_MAX);
     assert_int_equal(change_watches(s, CB_OP_WATCH, CB_WATCHES_MAX, 1), JSM_OUT_OF_MEMORY);
@@ -92,7 +92,6 @@ static void an_older_log_is_refused_only_what_cannot_be_stored(void **state)
 static void grants_to_wide_workers_use_up_the_steps(void **state)
 {
     struct jsm_script *s = *state;
-    jsm_script_run(s, "level 6");
     watch_many(s, "c1");
     watch_many(s, "c2");
     watch_many(s, "c3");
@@ -105,7 +104,6 @@ static void grants_to_wide_workers_use_up_the_steps(void **state)
 static void a_put_without_steps_leaves_its_grant_to_the_next_entry(void **state)
 {
     struct jsm_script *s = *state;
-    jsm_script_run(s, "level 6");
     watch_many(s, "c1");
     watch_many(s, "c2");
     jsm_script_run(s, "c1> reserve; c2> reserve; d1> use default; steps 4");
@@ -132,7 +130,6 @@ static size_t count_parked(struct jsm_script *s)
 static void a_failover_moves_only_the_watches_that_are_in_the_way(void **state)
 {
     struct jsm_script *s = *state;
-    jsm_script_run(s, "level 6");
     watch_many(s, "c1");
     jsm_script_run(s, "c1> reserve; d1> reserve; d2> reserve; resume; attached p2");
     assert_int_equal(count_parked(s), 0);

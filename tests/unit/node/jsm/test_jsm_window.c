@@ -11,7 +11,6 @@
 static int setup(void **state)
 {
     *state = jsm_script_create(true);
-    jsm_script_run(*state, "level 6");
     return 0;
 }
 
@@ -77,7 +76,6 @@ static void many_tubes_can_have_both_windows(void **state)
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "level 6");
     set(s, POLICY_OF("*", KEY(RESEND_WINDOW) = N(100), KEY(DEDUP_WINDOW) = N(100)));
     for (unsigned i = 0; i < 1200; i++) {
         char line[64];
@@ -115,7 +113,7 @@ static void a_put_that_was_no_resend_becomes_a_job_after_all(void **state)
                    "c1> tracked 7 0 5 a; c1> half-close; c2> tracked 7 0 5 a => INSERTED 1\n"
                    "c1> close; tick; job 2 state=ready pri=7 ttr=5 size=1\n"
                    "d1> tracked 0 0 5 b; resume; attached p1; c2> tracked 0 0 5 b => INSERTED 3\n"
-                   "stats total-jobs=3; attached p2; tick; job 4 state=ready");
+                   "stats total-jobs=3; attached p2; tick; job 4 -; +3; job 4 state=ready");
     assert_int_equal(counted(*state, 0, CB_ACTION_RESEND), 0);
 }
 
@@ -140,25 +138,6 @@ static void a_standby_never_replaces_a_newer_body(void **state)
     jsm_script_run(*state, "c1> tracked 0 0 5 [1,1]; c1> half-close; c2> tracked 0 0 5 [1,1]\n"
                            "c2> tracked 0 0 5 [1,2]; c1> close; tick\n"
                            "d1> reserve => RESERVED 1 [1,2]; tube default ready=0");
-}
-
-static bool keeps_revision(struct jsm_script *s, uint64_t id)
-{
-    struct jsm_job_view job;
-    assert_true(jsm_read_job(jsm_script_machine(s), id, &job));
-    return jsm_read_keeps_revision(jsm_script_machine(s), id, job.revision);
-}
-
-static void a_standby_may_change_a_revision_in_any_entry(void **state)
-{
-    jsm_script_run(*state, "level 7");
-    set(*state, POLICY(KEY(RESEND_WINDOW) = N(100), KEY(UNIQUE) = TEXT("0")));
-    jsm_script_run(*state, "c1> tracked 0 0 5 [1,1]; c1> half-close; c2> tracked 0 0 5 [1,1]\n"
-                           "d1> use other; d1> put 0 0 5 [1,1] => INSERTED 2");
-    assert_false(keeps_revision(*state, 1));
-    assert_true(keeps_revision(*state, 2));
-    jsm_script_run(*state, "c1> close; tick");
-    assert_true(keeps_revision(*state, 1));
 }
 
 static void a_job_that_will_not_run_is_forgotten(void **state)
@@ -249,7 +228,7 @@ static void a_full_table_evicts_from_the_largest_window(void **state)
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "level 6; c1> use events");
+    jsm_script_run(s, "c1> use events");
     set_two(s, DEDUP, POLICY_OF("events", KEY(DEDUP_WINDOW) = N(100000)));
     jsm_script_run(s, "d1> put 0 0 5 a");
     flood(s, CB_OP_PUT, CB_RESENDS_MAX);
@@ -264,7 +243,7 @@ static void a_connection_that_reports_nothing_pays_for_its_own_puts(void **state
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "level 6; c1> use default");
+    jsm_script_run(s, "c1> use default");
     set(s, RESEND);
     jsm_script_run(s, "d1> tracked 0 0 5 a");
     flood(s, CB_OP_PUT_TRACKED, 2 * (uint64_t)CB_OPEN_PUTS_MAX);
@@ -289,7 +268,6 @@ int main(void)
         TEST(a_proxy_that_reattaches_does_not_doubt_itself),
         TEST(a_full_tube_keeps_no_standby),
         TEST(a_standby_never_replaces_a_newer_body),
-        TEST(a_standby_may_change_a_revision_in_any_entry),
         TEST(a_job_that_will_not_run_is_forgotten),
         TEST(a_superseded_put_does_not_absorb_the_retry_of_its_successor),
         TEST(a_worker_can_put_its_own_job_again),

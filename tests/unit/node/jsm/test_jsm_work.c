@@ -1,4 +1,4 @@
-/* From feature level 6 on, unique, expire and concurrency neither lose work nor hold it back. The
+/* The policies unique, expire and concurrency neither lose work nor hold it back. The
  * machine is reloaded from its records after every step. */
 #include "unit/node/jsm/policy_rig.h"
 
@@ -8,7 +8,6 @@
 static int setup(void **state)
 {
     *state = jsm_script_create(true);
-    jsm_script_run(*state, "level 6");
     return 0;
 }
 
@@ -85,9 +84,9 @@ static void an_update_leaves_no_older_body_waiting(void **state)
     set(*state, POLICY(UPDATE));
     jsm_script_run(
         *state, "c1> put 5 0 5 [1,a]; d1> reserve; c1> put 0 9 5 [1,b]; d1> release 1 5 20\n"
-                "c1> put 5 60 5 [1,c] => INSERTED 3; tube default delayed=1\n"
-                "job 3 left=9 pri=0; +9; d1> reserve => RESERVED 3 [1,c]; +5; ack p2 99\n"
-                "c1> put 5 60 5 [1,d] => INSERTED 4; d1> delete 3 => NOT_FOUND; job 4 state=ready");
+                "c1> put 5 60 5 [1,c] => INSERTED 2; tube default delayed=1\n"
+                "job 2 left=9 pri=0; +9; d1> reserve => RESERVED 2 [1,c]; +5; ack p2 99\n"
+                "c1> put 5 60 5 [1,d] => INSERTED 3; d1> delete 2 => NOT_FOUND; job 3 state=ready");
 }
 
 static void an_update_respects_the_cap_and_dedup_window(void **state)
@@ -135,7 +134,6 @@ static void every_bulk_kick_kicks_its_number(void **state)
     enum { KICKS = 200 };
     struct jsm_item items[KICKS];
     struct jsm_script *s = jsm_script_create(false);
-    jsm_script_run(s, "level 6");
     for (int i = 0; i < 3 * KICKS; i++) {
         jsm_script_run(s, "c1> put 0 900 5 a");
     }

@@ -1,6 +1,6 @@
 /* Proves the rule of a cluster's first start (design D12): who may take part when, that all agree
- * on one identity whatever order things happen in, that a lost directory costs no more than that
- * member, and that one of the first release is gone along with. */
+ * on one identity whatever order things happen in, and that a lost directory costs no more than that
+ * member. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,6 @@
 #include "support/seed.h"
 
 #define MEMBERS 3
-#define NAMES 1000 /* larger than what is drawn here */
 
 static uint64_t test_seed;
 
@@ -23,7 +22,7 @@ static enum founding_step step(struct founding_member self,
                                struct founding_member b,
                                uint64_t *identity)
 {
-    const struct founding f = {.self = self, .names = NAMES, .drawn = drawn};
+    const struct founding f = {.self = self, .drawn = drawn};
     const struct founding_member others[] = {a, b};
     *identity = 0;
     return founding_next(&f, others, 2, identity);
@@ -33,7 +32,6 @@ static const struct founding_member unknown = {.state = FOUNDING_UNKNOWN};
 static const struct founding_member empty = {.state = FOUNDING_EMPTY};
 static const struct founding_member prepared = {.state = FOUNDING_PREPARED, .identity = 7};
 static const struct founding_member running = {.state = FOUNDING_RUNNING, .identity = 7};
-static const struct founding_member old = {.state = FOUNDING_EMPTY, .is_old = true};
 
 static void the_first_draws_and_the_others_take_it_over(void **state)
 {
@@ -59,16 +57,6 @@ static void a_lost_directory_draws_nothing_anew(void **state)
     assert_int_equal(step(empty, 5, running, unknown, &id), FOUNDING_REFUSE);
 }
 
-static void the_first_release_knows_the_names_alone(void **state)
-{
-    (void)state;
-    uint64_t id;
-    assert_int_equal(step(empty, 0, empty, old, &id), FOUNDING_PREPARE);
-    assert_int_equal(id, NAMES);
-    assert_int_equal(step(prepared, 0, prepared, old, &id), FOUNDING_PREPARE);
-    assert_int_equal(id, NAMES);
-}
-
 static void another_cluster_is_not_joined(void **state)
 {
     (void)state;
@@ -81,7 +69,7 @@ static void one_that_is_alone_needs_nobody(void **state)
 {
     (void)state;
     uint64_t id;
-    struct founding f = {.self = empty, .names = NAMES, .drawn = 5};
+    struct founding f = {.self = empty, .drawn = 5};
     assert_int_equal(founding_next(&f, NULL, 0, &id), FOUNDING_PREPARE);
     f.self = (struct founding_member){.state = FOUNDING_PREPARED, .identity = id};
     assert_int_equal(founding_next(&f, NULL, 0, &id), FOUNDING_BEGIN);
@@ -113,7 +101,7 @@ static void decide(struct member *m, int i)
             others[n++] = m->heard[j];
         }
     }
-    const struct founding f = {.self = m->is, .names = NAMES, .drawn = m->drawn};
+    const struct founding f = {.self = m->is, .drawn = m->drawn};
     uint64_t identity;
     switch (founding_next(&f, others, n, &identity)) {
     case FOUNDING_WAIT:
@@ -191,7 +179,6 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_draws_and_the_others_take_it_over),
         cmocka_unit_test(a_lost_directory_draws_nothing_anew),
-        cmocka_unit_test(the_first_release_knows_the_names_alone),
         cmocka_unit_test(another_cluster_is_not_joined),
         cmocka_unit_test(one_that_is_alone_needs_nobody),
         cmocka_unit_test(whatever_the_order_all_agree),

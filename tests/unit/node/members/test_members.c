@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "common/version/cb_version.h"
 #include "node/members/members_internal.h"
 #include "support/fake_peers_net.h"
 #include "support/store_mem.h"
@@ -126,10 +127,14 @@ static int teardown(void **state)
 
 static struct wire_exchange_reply other(uint32_t phase, uint64_t cluster)
 {
-    return (struct wire_exchange_reply){
-        .who = {.state = phase, .cluster = cluster, .id = 2, .name = "n2", .incarnation = 2},
-        .members = {{.id = 2, .name = "n2", .grpc = "b:1"}},
-        .n_members = 1};
+    return (struct wire_exchange_reply){.who = {.state = phase,
+                                                .cluster = cluster,
+                                                .id = 2,
+                                                .name = "n2",
+                                                .incarnation = 2,
+                                                .level_max = CB_VERSION_FEATURE_LEVEL},
+                                        .members = {{.id = 2, .name = "n2", .grpc = "b:1"}},
+                                        .n_members = 1};
 }
 
 static void answer(struct wire_exchange_reply reply)

@@ -235,7 +235,6 @@ static void a_blocked_group_shows_although_its_tube_is_small(void **state)
     p.values[CB_POLICY_ORDERED] = (struct cb_policy_value){.n = 1, .is_set = true};
     struct jsm_script *s = jsm_script_create(false);
     struct cb_buf b = CB_BUF_NULL;
-    jsm_script_run(s, "level 6");
     cb_policy_encode(&b, &p);
     const struct jsm_item item = {.kind = JSM_ITEM_OPERATION,
                                   .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&b)}};
@@ -368,7 +367,7 @@ static void idle_namespaces_lose_their_series_first(void **state)
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
     struct cb_buf b = CB_BUF_NULL;
-    jsm_script_run(s, "level 7; c1> namespace shop; c1> use shop/mail; c1> put 0 0 60 a");
+    jsm_script_run(s, "c1> namespace shop; c1> use shop/mail; c1> put 0 0 60 a");
     for (int i = 0; i < METRICS_NAMESPACES_MAX; i++) {
         char line[100];
         (void)snprintf(line, sizeof(line), "c1> namespace pr-%04d", i);

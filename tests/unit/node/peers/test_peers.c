@@ -1,5 +1,4 @@
-/* Proves the schedule of the exchange, that each question ends once, and that a node of the
- * first release gives the same answer in parts. */
+/* Proves the schedule of the exchange, and that each question ends once. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -83,7 +82,9 @@ static void the_last_answer_outlives_failures(void **state)
 {
     (void)state;
     assert_null(peers_get(peers, "a:1"));
+    net.now_ns += 30;
     fake_peers_net_answer(&net, "a:1", &reply);
+    assert_int_equal(peers_get(peers, "a:1")->clock_age_ns, 30);
     (void)next_round();
     fake_peers_net_answer(&net, "a:1", NULL);
     (void)next_round();
@@ -91,30 +92,6 @@ static void the_last_answer_outlives_failures(void **state)
     const struct peer *p = peers_get(peers, "a:1");
     assert_true(n_heard == 3 && p->missed == 2 && p->said.clock.now_ns == 7);
     assert_string_equal(p->why, "its reply is malformed");
-}
-
-static void the_first_release_is_asked_in_parts(void **state)
-{
-    (void)state;
-    struct wire_member member = {.id = 3, .name = cb_span_str("n3"), .grpc = cb_span_str("c:1")};
-    struct cb_buf status = CB_BUF_NULL;
-    wire_status_encode(&(struct wire_status){.term = 4, .members = &member, .n_members = 1},
-                       &status);
-    fake_peers_net_end(&net, "a:1", (struct peers_result){.failure = "no", .is_unknown = true});
-    fake_peers_net_answer(&net, "a:1", &reply);
-    fake_peers_net_end(&net, "a:1", (struct peers_result){.bytes = cb_buf_span(&status)});
-    cb_buf_fini(&status);
-    net.now_ns += 1000;
-    fake_peers_net_answer(&net, "a:1", &reply);
-    net.now_ns += 30;
-    assert_int_equal(n_heard, 0);
-    fake_peers_net_answer(&net, "a:1", &reply);
-    const struct peer *p = peers_get(peers, "a:1");
-    assert_true(n_heard == 1 && p->said.who.id == 2 && p->said.term == 4);
-    assert_true(p->said.clock.now_ns == 7 && p->clock_age_ns == 30 && p->said.digests.n == 1);
-    assert_string_equal(p->said.members[0].grpc, "c:1");
-    (void)next_round();
-    assert_int_equal(net.calls[0].method, PEERS_EXCHANGE); /* it may have been upgraded */
 }
 
 static void who_was_not_asked_for_longest_is_forgotten(void **state)
@@ -201,7 +178,6 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_hurry_is_for_one_round, setup, teardown),
         cmocka_unit_test_setup_teardown(the_last_answer_outlives_failures, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_first_release_is_asked_in_parts, setup, teardown),
         cmocka_unit_test_setup_teardown(who_was_not_asked_for_longest_is_forgotten, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(nothing_comes_after_a_stop, setup, teardown),

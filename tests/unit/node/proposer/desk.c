@@ -6,7 +6,11 @@
 
 #include <cmocka.h>
 
+#include "common/version/cb_version.h"
 #include "node/entry/entry_builder.h"
+#include "node/jsm/jsm_seed.h"
+
+#define REQUEST_OVERHEAD 64 /* as queue.proto counts it */
 
 static uint64_t get_boot(void *ctx)
 {
@@ -216,12 +220,18 @@ static void make_proposer(struct desk *d)
 
 void desk_init(struct desk *d)
 {
+    desk_init_at(d, CB_VERSION_FEATURE_LEVEL);
+}
+
+void desk_init_at(struct desk *d, uint32_t level)
+{
     memset(d, 0, sizeof(*d));
     d->boot_ns = 1000 * CB_NS_PER_S;
     d->wall_ns = 5000000 * CB_NS_PER_S;
     d->clock = (struct cb_clock){get_boot, get_boot, get_wall, d};
     d->timer_ns = JSM_NEVER;
     d->machine = jsm_create();
+    jsm_seed_level(d->machine, level, "desk");
     entry_decoder_init(&d->decoder);
     make_proposer(d);
 }
@@ -324,6 +334,11 @@ void desk_close(struct desk_stream *s)
 void desk_send(struct desk *d, struct desk_stream *s, struct wire_to_node *m)
 {
     m->seq = ++s->seq;
+    for (uint32_t i = 0; i < m->n_requests; i++) {
+        const struct cb_command *c = &m->requests[i].command;
+        s->sent_bytes += REQUEST_OVERHEAD + c->tube.len + c->body.len + c->note.len;
+    }
+    m->backlog.sent = s->sent_bytes;
     (void)proposer_stream_message(d->p, s->st, m); /* a stream that ended says so in `has_ended` */
     proposer_turn(d->p);
 }
@@ -380,12 +395,10 @@ void desk_start(struct desk *d, struct desk_stream *s, const struct cb_policy *p
 {
     struct cb_buf set = CB_BUF_NULL;
     cb_policy_encode(&set, policy);
-    const struct jsm_item items[] = {
-        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_ORDER, .name = cb_span_str("test")},
-        {.kind = JSM_ITEM_OPERATION,
-         .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}}};
+    const struct jsm_item item = {.kind = JSM_ITEM_OPERATION,
+                                  .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}};
     desk_init(d);
-    jsm_apply(d->machine, ++d->index, &(struct jsm_entry){.items = items, .n_items = 2});
+    jsm_apply(d->machine, ++d->index, &(struct jsm_entry){.items = &item, .n_items = 1});
     cb_buf_fini(&set);
     desk_serve(d, 3);
     desk_join(d, s, "p1");

@@ -32,6 +32,7 @@ struct desk_stream {
     struct desk_message got[DESK_MESSAGES_MAX];
     unsigned n_got;
     uint64_t seq;
+    uint64_t sent_bytes; /* of all requests, as a proxy reports them */
     uint64_t n_commands; /* sent by desk_command */
 };
 
@@ -69,7 +70,9 @@ struct desk {
     unsigned n_bodies;
 };
 
+/* The machine has the current feature level. */
 void desk_init(struct desk *d);
+void desk_init_at(struct desk *d, uint32_t level);
 void desk_fini(struct desk *d);
 /* Another process takes over with the machine as it is: what was proposed and not applied is lost.
  */

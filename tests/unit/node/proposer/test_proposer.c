@@ -141,7 +141,6 @@ static void few_large_jobs_share_an_entry(void **state)
     (void)state;
     uint64_t number = 1;
     desk_serve(&d, 3);
-    proposer_raise_level(d.p, JSM_LEVEL_INDEXED);
     desk_join(&d, &a, "p1");
     desk_request(&d, &a, number, NULL);
     desk_apply_all(&d);
@@ -151,14 +150,14 @@ static void few_large_jobs_share_an_entry(void **state)
     assert_int_equal(items_in_first_entry(&number, 2, CB_BATCH_SIZE_LARGE), 1);
 }
 
-static void a_large_job_is_alone_at_the_first_level(void **state)
+static void a_very_large_job_is_alone(void **state)
 {
     (void)state;
     desk_serve(&d, 3);
     desk_join(&d, &a, "p1");
-    char *big = cb_malloc(CB_ENTRY_SIZE_SOFT + 1);
-    memset(big, 'x', CB_ENTRY_SIZE_SOFT);
-    big[CB_ENTRY_SIZE_SOFT] = '\0';
+    char *big = cb_malloc(CB_BATCH_SIZE_LARGE + 1);
+    memset(big, 'x', CB_BATCH_SIZE_LARGE);
+    big[CB_BATCH_SIZE_LARGE] = '\0';
     struct wire_request r[3] = {
         {.number = 1, .command.conn = 1, .command.op = CB_OP_CONN_OPEN},
         {.number = 2,
@@ -508,14 +507,14 @@ static void what_is_due_comes_by_itself(void **state)
         {.number = 2,
          .command.conn = 1,
          .command.op = CB_OP_RESERVE_WITH_TIMEOUT,
-         .command.count = 5},
+         .command.count = 2},
     };
     struct wire_to_node m = {.requests = r, .n_requests = 2};
     desk_send(&d, &a, &m);
     desk_apply_all(&d);
     unsigned before = d.n_log;
-    assert_int_equal(d.timer_ns, d.boot_ns + 5 * CB_NS_PER_S + PROPOSER_GRACE_NS);
-    desk_advance(&d, 5 * CB_NS_PER_S);
+    assert_int_equal(d.timer_ns, d.boot_ns + 2 * CB_NS_PER_S + PROPOSER_GRACE_NS);
+    desk_advance(&d, 2 * CB_NS_PER_S);
     assert_int_equal(d.n_log, before);
     desk_advance(&d, PROPOSER_GRACE_NS);
     assert_int_equal(d.n_log, before + 1);
@@ -604,7 +603,7 @@ int main(void)
         T(a_request_is_answered),
         T(one_client_never_waits),
         T(what_arrives_meanwhile_shares_an_entry),
-        T(a_large_job_is_alone_at_the_first_level),
+        T(a_very_large_job_is_alone),
         T(few_large_jobs_share_an_entry),
         T(sessions_take_turns),
         T(a_full_queue_is_not_read),

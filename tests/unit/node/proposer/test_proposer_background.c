@@ -43,26 +43,13 @@ static uint64_t ready(const char *tube)
     return view.ready;
 }
 
-static int setup_older(void **state)
+static int setup(void **state)
 {
     (void)state;
     const struct cb_policy policy = {.pattern = cb_span_str("expiring"),
                                      .values = {[CB_POLICY_EXPIRE] = {.is_set = true, .n = 1}}};
     desk_start(&d, &s, &policy);
     d.lacks_background_capacity = true;
-    return 0;
-}
-
-static void raise_level(uint32_t level)
-{
-    const struct jsm_item raise = {.kind = JSM_ITEM_LEVEL, .number = level};
-    jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = &raise, .n_items = 1});
-}
-
-static int setup(void **state)
-{
-    setup_older(state);
-    raise_level(JSM_LEVEL_ALLOWANCE);
     return 0;
 }
 
@@ -168,16 +155,6 @@ static void expiry_and_large_calls_wait_for_capacity(void **state)
     assert_int_equal(ready("expiring"), 0);
 }
 
-static void older_members_get_no_allowance(void **state)
-{
-    (void)state;
-    struct entry_header header;
-    put("flood", FLOOD, 1);
-    pass(1005);
-    assert_int_equal(ready("flood"), FLOOD);
-    assert_false(desk_entry(&d, d.n_log - 1, &header).allowance.is_set);
-}
-
 /* The job has a TTR of 1 s. */
 static void reserve_with_extension(uint32_t ms)
 {
@@ -190,7 +167,6 @@ static void reserve_with_extension(uint32_t ms)
 static void an_extended_ttr_ends_later_and_needs_no_entry_before(void **state)
 {
     (void)state;
-    raise_level(JSM_LEVEL_MOVE);
     reserve_with_extension(2000);
     put("other", 1, 2);
     unsigned n_entries = d.n_log;
@@ -205,7 +181,6 @@ static void an_extended_ttr_ends_later_and_needs_no_entry_before(void **state)
 static void a_read_is_answered_during_an_extension(void **state)
 {
     (void)state;
-    raise_level(JSM_LEVEL_MOVE);
     reserve_with_extension(60000);
     pass(1500);
     desk_read(&d, &s, 1, WIRE_READ_STATS, 0);
@@ -215,17 +190,6 @@ static void a_read_is_answered_during_an_extension(void **state)
     d.ttr_extension_ms = 0;
     pass(5);
     assert_int_equal(ready("running"), 1);
-}
-
-static void older_members_get_no_extension(void **state)
-{
-    (void)state;
-    struct entry_header header;
-    reserve_with_extension(2000);
-    pass(1005);
-    assert_int_equal(ready("running"), 1);
-    const struct jsm_entry last = desk_entry(&d, d.n_log - 1, &header);
-    assert_int_equal(jsm_ttr_extension_ms(&last), 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -240,8 +204,6 @@ int main(void)
         TEST(expiry_and_large_calls_wait_for_capacity),
         TEST(an_extended_ttr_ends_later_and_needs_no_entry_before),
         TEST(a_read_is_answered_during_an_extension),
-        TEST(older_members_get_no_extension),
-        cmocka_unit_test_setup_teardown(older_members_get_no_allowance, setup_older, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -212,7 +212,6 @@ static void what_is_due_comes_first(void **state)
 static void a_grant_has_the_time_that_is_left_after_a_slow_commit(void **state)
 {
     (void)state;
-    proposer_raise_level(d.p, JSM_LEVEL_MAX);
     delayed_put(2, 0);
     delayed_put(3, 1); /* the state cannot move past its due time */
     struct wire_request r = {.number = 2, .command = {.conn = 1, .op = CB_OP_RESERVE}};

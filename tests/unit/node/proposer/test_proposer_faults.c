@@ -39,9 +39,8 @@ static void a_later_stream_takes_over(void **state)
     desk_request(&d, &a, 3, "two");
     desk_apply_all(&d);
     assert_int_equal(desk_count_results(&a), 2);
-    unsigned before = d.n_log;
     desk_attach(&d, &b, "p1", 1, session, 1);
-    assert_int_equal(d.n_log, before); /* it costs no entry */
+    /* The new stream does not wait for an entry. */
     assert_true(a.has_ended);
     assert_int_equal(a.why, PROPOSER_END_REPLACED);
     assert_int_equal(b.got[0].m.attached.session, session);
@@ -50,6 +49,9 @@ static void a_later_stream_takes_over(void **state)
     assert_int_equal(b.got[0].m.attached.last_message.seq, a.seq);
     assert_int_equal(desk_count_results(&b), 1); /* above what it has seen */
     assert_int_equal(b.got[1].m.results[0].number, 2);
+    desk_send(&d, &b, &(struct wire_to_node){.resent = true});
+    desk_apply_all(&d);
+    assert_false(jsm_session_is_detached(jsm_session_get(d.machine, session)));
     /* An older attach that was on its way. */
     struct desk_stream old;
     d.attach_number = 0;
@@ -282,10 +284,7 @@ static void the_next_leader_reports_the_last_tag(void **state)
     (void)state;
     uint64_t session = desk_join(&d, &a, "p1");
     send_tagged(1, 11);
-    assert_int_equal(desk_last_items(&d), 1); /* older members could not decode a tag */
     desk_request(&d, &a, 2, "one");
-    proposer_raise_level(d.p, JSM_LEVEL_RECEIPTS);
-    proposer_turn(d.p);
     desk_apply_all(&d);
     desk_ack(&d, &a, 1);
     d.store_is_behind = true;

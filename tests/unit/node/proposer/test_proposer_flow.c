@@ -46,13 +46,12 @@ static bool offer(struct desk_stream *s)
     return desk_last(s)->allowed_bytes >= JOB;
 }
 
-/* `sent` is 0 for a proxy that ignores the allowance. */
-static void put(struct desk_stream *s, uint64_t number, uint64_t sent)
+static void put(struct desk_stream *s, uint64_t number)
 {
     struct wire_request q = {
         .number = number,
         .command = {.conn = 1, .op = CB_OP_PUT, .ttr = 60, .body = cb_span(body, JOB - 100)}};
-    desk_send(&d, s, &(struct wire_to_node){.requests = &q, .n_requests = 1, .backlog.sent = sent});
+    desk_send(&d, s, &(struct wire_to_node){.requests = &q, .n_requests = 1});
 }
 
 static void heartbeat(struct desk_stream *s)
@@ -82,7 +81,7 @@ static void a_large_put_waits_until_the_previous_one_is_proposed(void **state)
     assert_true(offer(&a));
     assert_false(offer(&b));
     assert_false(offer(&c));
-    put(&a, 1, JOB);
+    put(&a, 1);
     assert_true(a.is_reading);
     assert_false(offer(&b));
     propose_again();
@@ -115,47 +114,6 @@ static void a_silent_proxy_loses_its_turn(void **state)
     assert_int_equal(desk_last(&c)->allowed_bytes, JOB);
 }
 
-static void an_older_proxy_is_not_read_while_others_need_its_memory(void **state)
-{
-    (void)state;
-    d.store_is_behind = true;
-    put(&a, 1, 0);
-    assert_true(a.is_reading);
-    assert_false(offer(&b));
-    put(&a, 2, 0);
-    assert_false(a.is_reading);
-    propose_again();
-    assert_true(a.is_reading);
-    assert_int_equal(desk_last(&b)->allowed_bytes, JOB);
-}
-
-static void overdraw(void)
-{
-    d.store_is_behind = true;
-    put(&a, 1, 0);
-    assert_false(proposer_is_overdrawn(d.p));
-    put(&b, 1, 0);
-    assert_true(proposer_is_overdrawn(d.p));
-}
-
-static void older_proxies_overdraw_until_their_requests_leave(void **state)
-{
-    (void)state;
-    overdraw();
-    desk_close(&a);
-    assert_true(proposer_is_overdrawn(d.p));
-    propose_again();
-    assert_false(proposer_is_overdrawn(d.p));
-}
-
-static void a_former_leader_is_not_overdrawn(void **state)
-{
-    (void)state;
-    overdraw();
-    proposer_role(d.p, false, 4, "");
-    assert_false(proposer_is_overdrawn(d.p));
-}
-
 static void reserve(struct desk_stream *s)
 {
     struct wire_request q = {.number = 2, .command = {.conn = 1, .op = CB_OP_RESERVE}};
@@ -170,8 +128,8 @@ static void block_replies(void)
     reserve(&a);
     a.is_slow = true;
     desk_request(&d, &c, 1, NULL);
-    put(&c, 2, 0);
-    put(&c, 3, 0);
+    put(&c, 2);
+    put(&c, 3);
     desk_apply_all(&d);
     assert_int_equal(desk_count_results(&a), 1);
 }
@@ -288,9 +246,6 @@ int main(void)
         TEST(a_large_put_waits_until_the_previous_one_is_proposed),
         TEST(an_unused_allowance_passes_to_the_next_session),
         TEST(a_silent_proxy_loses_its_turn),
-        TEST(an_older_proxy_is_not_read_while_others_need_its_memory),
-        TEST(older_proxies_overdraw_until_their_requests_leave),
-        TEST(a_former_leader_is_not_overdrawn),
         TEST(a_large_result_waits_until_the_previous_one_is_sent),
         TEST(a_large_peek_waits_until_a_frozen_stream_closes),
         TEST(a_silent_borrower_loses_its_stream_but_not_its_session),

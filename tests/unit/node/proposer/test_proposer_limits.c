@@ -13,11 +13,10 @@ static struct desk d;
 static struct desk_stream a;
 static uint64_t n_requests;
 
-static void start(uint32_t level)
+static void start(void)
 {
     desk_init(&d);
     desk_serve(&d, 3);
-    proposer_raise_level(d.p, level);
     desk_join(&d, &a, "p1");
     desk_request(&d, &a, n_requests = 1, NULL);
     desk_apply_all(&d);
@@ -44,7 +43,7 @@ static uint64_t want_quota(uint64_t watches)
 static void a_quota_is_logged_with_the_next_request_if_it_has_changed_enough(void **state)
 {
     (void)state;
-    start(JSM_LEVEL_RECEIPTS);
+    start();
     assert_int_equal(want_quota(1000), 1000);
     assert_int_equal(want_quota(1001), 1000);
     assert_int_equal(want_quota(900), 900);
@@ -52,19 +51,10 @@ static void a_quota_is_logged_with_the_next_request_if_it_has_changed_enough(voi
     finish();
 }
 
-static void older_members_are_sent_no_quota(void **state)
-{
-    (void)state;
-    start(JSM_LEVEL_RECEIPTS - 1);
-    assert_int_equal(want_quota(1000), 0);
-    assert_int_equal(desk_last_items(&d), 1);
-    finish();
-}
-
 static void proxies_learn_that_clients_are_refused(void **state)
 {
     (void)state;
-    start(JSM_LEVEL_RECEIPTS);
+    start();
     for (int refuses = 1; refuses >= 0; refuses--) {
         proposer_limit_kept(d.p, &(struct budget_kept){.refuses_clients = refuses});
         desk_send(&d, &a, &(struct wire_to_node){0});
@@ -93,7 +83,7 @@ static void proxies_learn_which_namespaces_must_yield(void **state)
         {.op = CB_OP_CONN_SET, .conn = 4, .body = cb_span_str("blog/a blog/a")},
         {.op = CB_OP_CONN_OPEN, .conn = 5},
     };
-    start(JSM_LEVEL_ORDER);
+    start();
     for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
         struct wire_request request = {++n_requests, commands[i]};
         desk_send(&d, &a, &(struct wire_to_node){.requests = &request, .n_requests = 1});
@@ -109,7 +99,7 @@ static void a_close_is_logged_at_once_while_clients_are_refused(void **state)
 {
     (void)state;
     uint64_t conn = 1;
-    start(JSM_LEVEL_RECEIPTS);
+    start();
     desk_send(&d, &a, &(struct wire_to_node){.closed = &conn, .n_closed = 1});
     for (int refuses = 0; refuses <= 1; refuses++) {
         proposer_limit_kept(d.p, &(struct budget_kept){.refuses_clients = refuses});
@@ -125,7 +115,7 @@ static void an_entry_ends_when_its_requests_need_all_steps(void **state)
     (void)state;
     enum { JOBS = 500, KICKS = 40 };
     static struct wire_request requests[JOBS];
-    start(JSM_LEVEL_RECEIPTS);
+    start();
     for (unsigned i = 0; i < JOBS; i++) {
         requests[i] = (struct wire_request){++n_requests,
                                             {.op = CB_OP_PUT, .conn = 1, .ttr = 1, .delay = 100}};
@@ -149,7 +139,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_quota_is_logged_with_the_next_request_if_it_has_changed_enough),
-        cmocka_unit_test(older_members_are_sent_no_quota),
         cmocka_unit_test(proxies_learn_that_clients_are_refused),
         cmocka_unit_test(proxies_learn_which_namespaces_must_yield),
         cmocka_unit_test(a_close_is_logged_at_once_while_clients_are_refused),

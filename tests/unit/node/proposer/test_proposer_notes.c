@@ -27,7 +27,6 @@ static void a_read_through_another_proxy_sees_the_last_note(void **state)
     struct jsm_tube_view tube;
     desk_init(&d);
     desk_serve(&d, 3);
-    proposer_raise_level(d.p, 3);
     desk_join(&d, &a, "p1");
     desk_join(&d, &b, "p2");
     unsigned entries = d.n_log;
@@ -89,7 +88,6 @@ static void a_scrape_counts_unlogged_watchers_and_causes_few_entries(void **stat
     uint64_t conn = 5;
     desk_init(&d);
     desk_serve(&d, 3);
-    proposer_raise_level(d.p, 3);
     desk_join(&d, &a, "p1");
     assert_int_equal(scrape_after(0), 0);
     note(1, "default sms");

@@ -19,11 +19,9 @@ static void use_resend_window(void)
         .values = {[CB_POLICY_RESEND_WINDOW] = {.is_set = true, .n = 60}}};
     struct cb_buf set = CB_BUF_NULL;
     cb_policy_encode(&set, &policy);
-    const struct jsm_item items[] = {
-        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_ORDER, .name = cb_span_str("test")},
-        {.kind = JSM_ITEM_OPERATION,
-         .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}}};
-    jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = items, .n_items = 2});
+    const struct jsm_item item = {.kind = JSM_ITEM_OPERATION,
+                                  .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}};
+    jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = &item, .n_items = 1});
     cb_buf_fini(&set);
 }
 

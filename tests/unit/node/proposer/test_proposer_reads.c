@@ -94,9 +94,8 @@ static void waits_for_its_place(void **state)
     (void)state;
     /* The request before it is accepted but does not get into the read's first entry. */
     d.store_is_behind = true;
-    char body[60001];
-    memset(body, 'x', 60000);
-    body[60000] = '\0';
+    static char body[CB_BATCH_SIZE_LARGE * 2 / 3];
+    memset(body, 'x', sizeof(body) - 1);
     desk_request(&d, &a, 2, body);
     desk_request(&d, &a, 3, body);
     desk_read(&d, &a, 8, WIRE_READ_STATS, 3);

@@ -197,9 +197,7 @@ static void member_create(struct member *m)
     m->confirmed = 0;
     m->swap_pending = false;
     m->r = replica_create(&config, &events, &env, fake_node_boot(m->node));
-    if (m->cluster->requires_history) {
-        replica_require_history(m->r);
-    }
+    replica_require_history(m->r);
 }
 
 void member_bootstrap(struct member *m)

@@ -55,7 +55,6 @@ struct cluster {
     struct member m[HARNESS_SLOTS];
     struct replica_member members[HARNESS_SLOTS];
     struct replica_config config; /* a test may change it before a boot */
-    bool requires_history;        /* of the members that boot from now on */
     uint64_t proposed;
 };
 

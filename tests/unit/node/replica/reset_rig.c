@@ -17,7 +17,6 @@ int set_up(void **state)
 {
     (void)state;
     cluster_init_empty(&c, 23);
-    c.requires_history = true;
     c.config.snapshot_threshold = 64;
     c.config.snapshot_trailing = 128;
     c.config.inflight_max = 16;

@@ -16,6 +16,8 @@ static struct cluster c;
 static struct member *leader;
 static struct member *follower;
 
+static bool boots_leader; /* in the child that is to die */
+
 static void converge(void)
 {
     cluster_run_until(&c, 20000, cluster_converged);
@@ -24,6 +26,7 @@ static void converge(void)
 static int set_up(void **state)
 {
     (void)state;
+    boots_leader = false;
     cluster_init(&c, 31);
     leader = cluster_elect(&c);
     follower = cluster_other(&c, leader);
@@ -44,6 +47,9 @@ static bool keeps_writing;
 static void run_on(int err)
 {
     dup2(err, STDERR_FILENO);
+    if (boots_leader) {
+        (void)!member_boot(leader);
+    }
     for (unsigned ms = 0; ms < 60000; ms += 500) {
         if (leader->r != NULL && (ms == 0 || keeps_writing)) {
             (void)!member_propose(leader, "one more write");
@@ -174,12 +180,18 @@ static void a_damaged_log_is_not_started_from(void **state)
     assert_int_equal(member_boot(follower), REPLICA_STARTED);
 }
 
+/* Other members would notice it first, by their claims (test_replica_state_ahead.c). */
 static void a_state_of_another_history_is_named(void **state)
 {
     (void)state;
-    member_crash(follower);
-    follower->stored.applied.term += 3;
-    assert_int_equal(member_boot(follower), REPLICA_STARTED);
+    cluster_fini(&c);
+    cluster_init_with(&c, 31, 1);
+    leader = cluster_elect(&c);
+    cluster_write(&c, leader, 20);
+    converge();
+    member_crash(leader);
+    leader->stored.applied.term += 3;
+    boots_leader = true;
     assert_dies("their histories differ");
 }
 

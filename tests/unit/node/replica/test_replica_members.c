@@ -65,6 +65,7 @@ static struct member *settled_leader(struct cluster *c)
 {
     struct member *leader = cluster_elect(c);
     cluster_write(c, leader, 1);
+    fake_world_run(c->world, 200); /* until it knows who keeps up */
     return leader;
 }
 

@@ -47,7 +47,10 @@ static void check_is_stored(void *ctx, raft_id from, const struct raft_message *
         check_vote_is_stored(disk, m->request_vote_result.term, m->server_id);
     } else if (m->type == RAFT_APPEND_ENTRIES_RESULT) {
         assert_true(disk->term >= m->append_entries_result.term);
-        led_ms[from] = fake_now_ms(c.world);
+        /* A candidate also replies to a leader that it does not follow. */
+        if (m->append_entries_result.rejected == 0) {
+            led_ms[from] = fake_now_ms(c.world);
+        }
     }
 }
 

@@ -76,7 +76,7 @@ static int setup(void **state)
 {
     (void)state;
     script = jsm_script_create(true);
-    jsm_script_run(script, "level 6; +1");
+    jsm_script_run(script, "+1");
     scheduler = scheduler_create(jsm_stamp_ns(machine()));
     now_s = START_S;
     memset(errors_s, 0, sizeof(errors_s));
@@ -277,7 +277,6 @@ static void only_an_unfinished_job_skips_a_run(void **state)
 static void a_run_beyond_the_limit_of_lateness_is_missed(void **state)
 {
     (void)state;
-    jsm_script_run(script, "level 7");
     schedule.max_late_s = 20;
     define();
     outage(79);
@@ -295,7 +294,6 @@ static void a_run_beyond_the_limit_of_lateness_is_missed(void **state)
 static void a_refused_run_waits_only_until_it_is_too_late(void **state)
 {
     (void)state;
-    jsm_script_run(script, "level 7");
     set(script, POLICY(KEY(MAX_JOBS) = N(1)));
     schedule.max_late_s = 20;
     define();
@@ -360,6 +358,10 @@ static void the_stored_next_time_follows_the_zone_data(void **state)
 static void feature_level_6_refuses_what_is_newer(void **state)
 {
     (void)state;
+    jsm_script_destroy(script);
+    script = jsm_script_create(true);
+    jsm_script_run(script, "level 6; +1");
+    define();
     struct cb_buf step = CB_BUF_NULL;
     cb_schedule_step_put(
         &step, &(struct cb_schedule_step){

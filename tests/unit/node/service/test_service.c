@@ -11,7 +11,9 @@
 #include <uv.h>
 
 #include "common/rpc/rpc_client.h"
+#include "common/version/cb_version.h"
 #include "node/entry/entry_decoder.h"
+#include "node/jsm/jsm_seed.h"
 #include "node/service/service.h"
 #include "support/free_port.h"
 
@@ -170,6 +172,7 @@ static int setup(void **state)
     assert_true(service_listen(service, address, &error));
     cb_buf_fini(&error);
     machine = jsm_create();
+    jsm_seed_level(machine, CB_VERSION_FEATURE_LEVEL, "test");
     const struct proposer_config config = {.self = 1, .session_timeout_ns = 30 * CB_NS_PER_S};
     const struct proposer_env env = {.clock = cb_clock_system(),
                                      .append = append,
@@ -323,7 +326,7 @@ static void session_and_results(void **state)
                                  .command.op = CB_OP_PUT,
                                  .command.ttr = 1,
                                  .command.body = cb_span_str("hello")}};
-    const struct wire_to_node m = {.seq = 2, .requests = r, .n_requests = 2};
+    const struct wire_to_node m = {.seq = 2, .requests = r, .n_requests = 2, .backlog.sent = 200};
     peer_send(&p, &m);
     while (p.got.n_results == 0) {
         peer_await_message(&p);
