@@ -1,6 +1,7 @@
 /* Proves that bodies leave memory when they may and stay when they must (ADR 14), and that nothing
  * else shows it: a machine without them answers, stores and digests as one that has them all. */
 #include "common/base/cb_mem.h"
+#include "node/jsm/jsm_seed.h"
 #include "node/jsm/queue/body.h"
 #include "support/jsm_store.h"
 
@@ -117,6 +118,8 @@ static void begin(struct pair *p, uint64_t kept)
                                   .name = cb_span_str("p1"),
                                   .address = cb_span_str("127.0.0.1:11300"),
                                   .incarnation = {1, 1}};
+    jsm_seed_level(p->m, JSM_LEVEL_MAX, "test");
+    jsm_seed_level(p->whole, JSM_LEVEL_MAX, "test");
     apply(p, &open);
     command(p, (struct cb_command){.op = CB_OP_CONN_OPEN});
 }

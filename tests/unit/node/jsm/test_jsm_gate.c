@@ -1,5 +1,4 @@
-/* Gates close and open as docs/reference/groups.md specifies, and the corrections of feature
- * level 8 hold. A body is [GROUP]. */
+/* Gates close and open as docs/reference/groups.md specifies. A body is [GROUP]. */
 #include "common/base/cb_caps.h"
 #include "common/base/cb_limits.h"
 #include "node/jsm/jsm_group.h"

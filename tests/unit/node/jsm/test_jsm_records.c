@@ -247,7 +247,7 @@ static void background_work_counts_each_changed_record(void **state)
                                               .id = 1,
                                               .tube = cb_span_str("default"),
                                               .count = JSM_STATES_ALL}};
-    jsm_script_run(s, "level 8; c1> put 5 0 60 a");
+    jsm_script_run(s, "c1> put 5 0 60 a");
     jsm_store_drain(&store, jsm_script_machine(s));
     jsm_script_apply(s, &item, 1);
     assert_int_equal(jsm_read_work(jsm_script_machine(s)).background, 3); /* job, body and tube */

@@ -28,7 +28,7 @@ static int set_up(void **state)
 {
     (void)state;
     m = jsm_create();
-    apply((struct jsm_item){.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_OPERATOR});
+    apply((struct jsm_item){.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_MAX});
     return 0;
 }
 

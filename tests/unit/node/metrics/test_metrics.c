@@ -180,7 +180,6 @@ static struct jsm_script *script_with_policies(struct cb_policy policy)
     }
     const struct jsm_item item = {.kind = JSM_ITEM_OPERATION,
                                   .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}};
-    jsm_script_run(s, "level 3\n");
     jsm_script_apply(s, &item, 1);
     cb_buf_fini(&set);
     return s;

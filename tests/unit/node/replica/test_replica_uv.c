@@ -119,7 +119,7 @@ static void propose_some(uv_timer_t *timer)
     char text[64];
     int len = snprintf(text, sizeof text, "%zu %d %llu", p->at, (int)getpid(),
                        (unsigned long long)p->proposals++);
-    (void)!replica_propose(p->r, cb_span(text, (size_t)len), false);
+    (void)!replica_propose(p->r, cb_span(text, (size_t)len), true);
 }
 
 static struct replica_config config_of(size_t at)
