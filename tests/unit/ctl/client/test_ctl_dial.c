@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "common/base/cb_math.h"
+#include "common/version/cb_version.h"
 #include "common/wire/wire_admin.h"
 #include "common/wire/wire_jobs.h"
 #include "ctl/client/ctl_leader.h"
@@ -112,6 +113,7 @@ static void write_status(const struct node *n, struct cb_buf *out)
 {
     uint64_t id = (uint64_t)(n - nodes);
     struct wire_status s = {.id = id, .cluster = n->cluster, .leader = n->leader, .term = 1};
+    s.level = CB_VERSION_FEATURE_LEVEL;
     s.serving = s.is_judged = n->leader == id;
     for (const char *digit = n->members; *digit != '\0'; digit++) {
         uint64_t member = (uint64_t)(*digit - '0');

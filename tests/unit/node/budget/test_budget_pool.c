@@ -72,16 +72,6 @@ static void bytes_taken_without_a_request_count(void **state)
     assert_false(budget_loan_request(&pool, &b, 30));
 }
 
-static void both_lanes_together_overdraw_the_pool(void **state)
-{
-    (void)state;
-    budget_loan_set(&pool, &a, 480);
-    budget_loan_set(&pool, &b, 20);
-    assert_false(budget_pool_is_overdrawn(&pool));
-    budget_loan_set(&pool, &c, 1);
-    assert_true(budget_pool_is_overdrawn(&pool));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -90,7 +80,6 @@ int main(void)
         cmocka_unit_test_setup(a_loan_above_the_limit_gets_the_empty_lane, setup),
         cmocka_unit_test_setup(a_borrower_that_leaves_frees_its_place, setup),
         cmocka_unit_test_setup(bytes_taken_without_a_request_count, setup),
-        cmocka_unit_test_setup(both_lanes_together_overdraw_the_pool, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

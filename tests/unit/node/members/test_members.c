@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "common/version/cb_version.h"
+#include "node/jsm/jsm_seed.h"
 #include "node/members/members_internal.h"
 #include "support/fake_peers_net.h"
 #include "support/store_mem.h"
@@ -24,7 +25,7 @@ static struct store_mem_disk *disk;
 static struct members_config config;
 static struct members *members;
 static struct core *core;
-static bool takes_part;
+static bool takes_part, has_state;
 static jmp_buf dead;
 static const char *last_words; /* that are expected; NULL: none */
 
@@ -84,13 +85,17 @@ static void crash(void)
 
 static void start(void)
 {
-    const struct core_config c = {.version = "1", .session_timeout_ns = CB_NS_PER_S};
+    const struct core_config c = {
+        .version = "1", .level_max = CB_VERSION_FEATURE_LEVEL, .session_timeout_ns = CB_NS_PER_S};
     crash();
     takes_part = false;
     fake_peers_net_init(&net);
     members = members_create(&config, &(struct members_events){.take_part = take_part}, &net.net);
     core = members_create_core(members, &c,
                                &(struct core_env){.clock = &net.clock, .free_space = free_space});
+    if (has_state) {
+        jsm_seed_level((struct jsm *)(uintptr_t)core_machine(core), CB_VERSION_FEATURE_LEVEL, "1");
+    }
     members_start(members);
     next_round();
 }
@@ -99,6 +104,7 @@ static void start(void)
 static int setup(void **state)
 {
     (void)state;
+    has_state = false;
     disk = store_mem_disk_create("c");
     config = (struct members_config){.identity = {.name = "n1",
                                                   .data_dir = "/d",
@@ -152,6 +158,7 @@ static void note(const char *name, const char *text)
 
 static void have_taken_part(void)
 {
+    has_state = true;
     note("id", "1");
     note("bootstrap", "bootstrapped");
     config.identity.has_log = true;
@@ -287,10 +294,13 @@ static void start_with_silent_join_host(void)
 static void a_joiner_whose_join_hosts_are_gone_joins_the_cluster_that_lists_it(void **state)
 {
     (void)state;
-    struct wire_exchange_reply reply = {
-        .who = {.state = WIRE_IDENTIFY_BOOTSTRAPPED, .cluster = CLUSTER, .id = 77, .name = "n3"},
-        .members = {{55, "n1", "a:1", 0}, {77, "n3", "c:1", 0}},
-        .n_members = 2};
+    struct wire_exchange_reply reply = {.who = {.state = WIRE_IDENTIFY_BOOTSTRAPPED,
+                                                .cluster = CLUSTER,
+                                                .id = 77,
+                                                .name = "n3",
+                                                .level_max = CB_VERSION_FEATURE_LEVEL},
+                                        .members = {{55, "n1", "a:1", 0}, {77, "n3", "c:1", 0}},
+                                        .n_members = 2};
     start_with_silent_join_host();
     assert_int_equal(call_from(CLUSTER + 1, "other"), 0);
     assert_int_equal(call_from(CLUSTER, "n1"), CLUSTER);

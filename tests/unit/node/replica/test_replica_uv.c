@@ -155,6 +155,7 @@ static void process_main(size_t at)
     struct replica_uv_config uv = {.dir = dirs[at]};
     struct replica_uv *u = replica_uv_open(&p.loop, &uv, &config, &events);
     p.r = replica_uv_replica(u);
+    replica_require_history(p.r);
     if (replica_uv_start(u) != REPLICA_STARTED) {
         cb_die("%s", replica_message(p.r));
     }
