@@ -94,7 +94,8 @@ static void reserve(struct core_rig *r, unsigned n)
         q[i] = (struct wire_request){
             .number = ++r->requests, .command.conn = 1, .command.op = CB_OP_RESERVE};
     }
-    struct wire_to_node m = {.seq = 2, .requests = q, .n_requests = n};
+    struct wire_to_node m = {
+        .seq = 2, .requests = q, .n_requests = n, .backlog.sent = 64 * (uint64_t)n};
     assert_true(proposer_stream_message(core_proposer(r->core), r->stream.st, &m));
     core_turn(r->core);
     apply_proposed(r);
@@ -213,7 +214,10 @@ static void bodies_in_flight_count_as_uncommitted(void **state)
         struct wire_request q = {
             .number = ++r->requests,
             .command = {.op = CB_OP_PUT, .conn = 1, .ttr = 60, .body = cb_span(body, sizeof body)}};
-        const struct wire_to_node m = {.seq = 2 + i, .requests = &q, .n_requests = 1};
+        const struct wire_to_node m = {.seq = 2 + i,
+                                       .requests = &q,
+                                       .n_requests = 1,
+                                       .backlog.sent = (i + 1) * (64 + sizeof body)};
         assert_true(proposer_stream_message(core_proposer(r->core), r->stream.st, &m));
         core_turn(r->core);
     }

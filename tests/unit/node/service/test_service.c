@@ -1,6 +1,6 @@
 /* Proves, over a real gRPC connection on loopback: a stream gets its session and its results; a
  * message that is none ends that stream with INVALID_ARGUMENT and nothing else; a node that does
- * not lead names the leader; Status, Identify, Clock and the health service answer; who
+ * not lead names the leader; Status, Identify, Exchange and the health service answer; who
  * belongs to another cluster is refused. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -552,20 +552,6 @@ static void questions_are_answered(void **state)
     assert_string_equal(changed.text, "not n4");
     (void)call(&a, "/coolbeans.v1.Cluster/Change", "\x08\x02", 2);
     assert_int_equal(a.code, RPC_INVALID_ARGUMENT);
-
-    struct wire_clock_reply clock;
-    bytes = call(&a, "/coolbeans.v1.Cluster/Clock", "\x08\x4d\x10\x02", 4);
-    assert_int_equal(wire_clock_reply_decode(&clock, bytes), WIRE_OK);
-    assert_true(clock.knows && clock.now_ns == 900 && clock.index == 5 && clock.term == 2);
-    (void)call(&a, "/coolbeans.v1.Cluster/Clock", "\xff", 1);
-    assert_int_equal(a.code, RPC_INVALID_ARGUMENT);
-
-    struct wire_digests_reply digests;
-    bytes = call(&a, "/coolbeans.v1.Cluster/Digests", "\x08\x4d\x10\x02", 4);
-    assert_int_equal(wire_digests_reply_decode(&digests, bytes), WIRE_OK);
-    assert_true(digests.n == 1 && digests.index[0] == 5 && digests.digest[0] == 9);
-    (void)call(&a, "/coolbeans.v1.Cluster/Digests", "\xff", 1);
-    assert_int_equal(a.code, RPC_INVALID_ARGUMENT);
 }
 
 static void the_exchange_has_all_parts(void **state)
@@ -576,6 +562,8 @@ static void the_exchange_has_all_parts(void **state)
     struct cb_span bytes = call(&a, "/coolbeans.v1.Cluster/Exchange", "\x0a\x02\x10\x09", 4);
     assert_int_equal(wire_exchange_reply_decode(&m, bytes), WIRE_OK);
     assert_true(m.who.is_gone && m.clock.now_ns == 900 && m.digests.digest[0] == 9);
+    assert_true(m.clock.knows && m.clock.index == 5 && m.clock.term == 2);
+    assert_true(m.digests.n == 1 && m.digests.index[0] == 5);
     (void)call(&a, "/coolbeans.v1.Cluster/Exchange", "", 0);
     assert_int_equal(a.code, RPC_UNAVAILABLE);
     (void)call(&a, "/coolbeans.v1.Cluster/Exchange", "\xff", 1);
@@ -587,10 +575,6 @@ static void nodes_of_another_cluster_are_refused(void **state)
     (void)state;
     struct answer a;
     service_set_cluster(service, 78, 1);
-    (void)call(&a, "/coolbeans.v1.Cluster/Clock", "\x08\x4d\x10\x02", 4);
-    assert_int_equal(a.code, RPC_PERMISSION_DENIED);
-    (void)call(&a, "/coolbeans.v1.Cluster/Digests", "\x08\x4d\x10\x02", 4);
-    assert_int_equal(a.code, RPC_PERMISSION_DENIED);
     (void)call(&a, "/coolbeans.v1.Cluster/State", "\x08\x4d\x10\x02", 4);
     assert_int_equal(a.code, RPC_PERMISSION_DENIED);
 }
