@@ -1,6 +1,6 @@
 /* Proves the rule of a cluster's first start (design D12): who may take part when, that all agree
- * on one identity whatever order things happen in, and that a lost directory costs no more than that
- * member. */
+ * on one identity whatever order things happen in, and that a lost directory costs no more than
+ * that member. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
