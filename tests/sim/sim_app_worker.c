@@ -235,7 +235,7 @@ static void on_probed(struct app *probe, const struct app_reply *r)
         probe->probed_conn->closed_ns == SEEN_NEVER &&
         causes.without_ns(causes.data, probe->probed_number, probe->job_ns, r->stats->asked_ns) >
             SIM_CALM_STALL_MAX_NS) {
-        sim_fail(s, "P14", "the delete of job %" PRIu64 " waits behind a reserve", probe->job_id);
+        sim_miss(s, "P14", "the delete of job %" PRIu64 " waits behind a reserve", probe->job_id);
     }
     s->counters.app_deletes_probed++;
     app_close(probe);

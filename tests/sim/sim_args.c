@@ -10,7 +10,6 @@ const char sim_args_usage[] =
     "  --first N      the first seed of a series (default 1)\n"
     "  --count N      seeds in the series (default 100)\n"
     "  --seconds N    as many as fit into N seconds instead\n"
-    "  --seeds FILE   the seeds in FILE instead, one a line, # begins a comment\n"
     "  --jobs N       runs at once (default: 2)\n"
     "  --without LIST fault classes to leave out, names with commas\n"
     "  --skip LIST    faults to leave out, by their numbers in the trace\n"
@@ -53,7 +52,6 @@ static const struct {
     {"first", NUMBER, AT(first)},
     {"count", NUMBER, AT(count)},
     {"seconds", NUMBER, AT(seconds)},
-    {"seeds", TEXT, AT(seeds_file)},
     {"jobs", NUMBER, AT(jobs)},
     {"without", FAULTS, AT(without)},
     {"skip", SKIP, AT(skip)},

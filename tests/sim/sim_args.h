@@ -20,7 +20,7 @@ struct sim_args {
     bool has_small_disks, has_small_limits, has_resets, has_members; /* in every seed */
     bool has_early_delete, has_lasting, has_catch_up, has_firewall;
     bool is_aged, is_young; /* in every seed */
-    const char *history, *json, *seeds_file;
+    const char *history, *json;
     bool prints_digests;
     const char *grid; /* a pattern of rows */
     uint64_t grid_mib, grid_jobs;

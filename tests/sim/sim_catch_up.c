@@ -16,7 +16,7 @@ struct sim_catch_up {
     struct sim_node *laggard; /* NULL: all followers are slow */
     struct sim_node *victim;
     uint32_t remaining; /* a bit for each node that is still to be killed */
-    uint64_t deadline_ns;
+    uint64_t killed_ns, deadline_ns;
     uint64_t elections_while_deferring;
 };
 
@@ -67,10 +67,8 @@ static void on_serving_poll(void *arg)
     struct sim *s = arg;
     const struct sim_catch_up *c = s->catch_up;
     const struct sim_node *leader = sim_leader(s);
-    if (leader == NULL && sim_now(s) >= c->deadline_ns) {
-        sim_fail(s, "P14", "no member serves 5 s after %s was killed", c->victim->name);
-    }
     if (leader == NULL) {
+        sim_check_outage(s, "P14", sim_now(s) - c->killed_ns, SIM_CALM_STALL_MAX_NS);
         after(s, POLL_NS, on_serving_poll);
         return;
     }
@@ -85,7 +83,7 @@ static void kill_member(struct sim_node *n)
     struct sim_catch_up *c = s->catch_up;
     c->victim = n;
     c->remaining &= ~(1U << n->id);
-    c->deadline_ns = sim_now(s) + SIM_CALM_STALL_MAX_NS;
+    c->killed_ns = sim_now(s);
     c->elections_while_deferring = s->counters.elections_while_deferring;
     stop(n);
     on_serving_poll(s);

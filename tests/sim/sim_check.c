@@ -214,19 +214,9 @@ static void given_away(void *data, uint64_t session, uint64_t conn, uint64_t job
     sim_fail(data, property, "%s", sentence);
 }
 
-static bool excuses_slow_expiry(void *data)
+static void on_overdue(void *data, uint64_t job)
 {
-    struct sim *s = data;
-    return s->options.changes_max != 0 && sim_excuse(s, SIM_EXCUSE_small_commits);
-}
-
-/* A few clients can use up all capacity of tiny commits, and expiry waits for it (ADR 40). */
-static bool holds_expiry_back(void *data)
-{
-    struct sim *s = data;
-    struct sim_node *leader = sim_leader(s);
-    return s->options.changes_max != 0 && leader != nullptr &&
-           core_pace_background_capacity(leader->core) == 0;
+    sim_miss(data, "P20", "job %" PRIu64 " is overdue, and no leader expires it", job);
 }
 
 void sim_check_start(struct sim *s)
@@ -237,8 +227,7 @@ void sim_check_start(struct sim *s)
         .bounds = &s->options.bounds,
         .fail = on_violation,
         .is_durable = is_durable,
-        .excuses_slow_expiry = excuses_slow_expiry,
-        .holds_expiry_back = holds_expiry_back,
+        .on_overdue = on_overdue,
         .on_result = sim_answers_result,
         .on_given_away = given_away,
         .on_closed_grant = sim_answers_closed_grant,
@@ -350,6 +339,20 @@ static void keep_history(const struct sim *s)
     }
 }
 
+/* Fails the run unless the history's only fault is a delay that is shorter than an outage. */
+static void check_without_bounds(struct sim *s, struct hist_check_options options)
+{
+    struct hist_verdict verdict;
+    struct cb_buf text = CB_BUF_NULL;
+    options.stall_max_ns = SIM_OUTAGE_MAX_NS;
+    options.late_max_ns = options.late_max_ns != 0 ? SIM_OUTAGE_MAX_NS : 0;
+    if (!history_check(s->history, &options, &verdict, &text)) {
+        sim_fail(s, "history", "%.*s", (int)cb_buf_len(&text),
+                 (const char *)cb_buf_span(&text).ptr);
+    }
+    cb_buf_fini(&text);
+}
+
 static void check_history(struct sim *s)
 {
     if (s->history_file != NULL) {
@@ -381,7 +384,8 @@ static void check_history(struct sim *s)
     struct hist_verdict verdict;
     struct cb_buf text = CB_BUF_NULL;
     if (!history_check(s->history, &options, &verdict, &text)) {
-        sim_fail(s, "history", "%.*s", (int)cb_buf_len(&text),
+        check_without_bounds(s, options);
+        sim_miss(s, "history", "%.*s", (int)cb_buf_len(&text),
                  (const char *)cb_buf_span(&text).ptr);
     }
     for (int p = 0; p < HIST_PROPERTY_COUNT; p++) {

@@ -244,7 +244,7 @@
 
 enum sim_excuse {
     SIM_NO_EXCUSE,
-#define SIM_EXCUSE(name, property, cause) SIM_EXCUSE_##name,
+#define SIM_EXCUSE(name, property) SIM_EXCUSE_##name,
 #include "sim/sim_excuses.def"
 #undef SIM_EXCUSE
     SIM_EXCUSE_END

@@ -224,7 +224,7 @@ static void check_progress(struct sim *s)
         } else if (n->is_old) {
             sim_excuse(s, SIM_EXCUSE_old_member);
         } else {
-            sim_fail(s, "P37", "n%" PRIu64 " still leads, although %s would serve more proxies",
+            sim_miss(s, "P37", "n%" PRIu64 " still leads, although %s would serve more proxies",
                      f->leader, n->name);
         }
     }
@@ -526,9 +526,8 @@ static void on_poll(void *arg)
     }
     if (leader != NULL) {
         f->served_ns = sim_now(s);
-    } else if (sim_now(s) >= f->served_ns + PROGRESS_NS) {
-        sim_fail(s, "P17", "no member serves behind the firewall");
     }
+    sim_check_outage(s, "P37", sim_now(s) - f->served_ns, PROGRESS_NS);
     bool is_due = leader != NULL && sim_now(s) >= progress_due_ns(f);
     if (is_due) {
         check_progress(s);

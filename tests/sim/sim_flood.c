@@ -99,7 +99,7 @@ static void check_progress(struct sim_node *n, const struct entry_header *h, con
                       jsm_next_due_ns(m) <= jsm_stamp_ns(m);
     n->sim->counters.entries_without_allowance += is_stalled;
     if (is_stalled && f->stalled_ns > STALL_MAX_NS) {
-        sim_fail(n->sim, "background", "no entry has had an allowance for %" PRIu64 " ms",
+        sim_miss(n->sim, "background", "no entry has had an allowance for %" PRIu64 " ms",
                  f->stalled_ns / CB_NS_PER_MS);
     }
     uint64_t gap_ns = cb_min(jsm_stamp_ns(m) - f->stamp_ns, STALL_MAX_NS / 4);

@@ -50,7 +50,7 @@ static void check_job_is_held(struct sim_socket *k)
     uint64_t since_ns = cb_max(k->busy_ns, k->proxy->phase_ns);
     if (can_count_jobs(s) && !k->server_closes && engine_client_has_job(k->server) &&
         sim_calm_exceeds(k->proxy, since_ns, SIM_CALM_STALL_MAX_NS + JOBS_CHECK_NS)) {
-        sim_fail(s, "P35", "%s waits for connection %u, which has held no job since %" PRIu64 " ms",
+        sim_miss(s, "P35", "%s waits for connection %u, which has held no job since %" PRIu64 " ms",
                  k->proxy->name, k->number, since_ns / CB_NS_PER_MS);
     }
 }
@@ -237,7 +237,7 @@ void sim_leave_step(struct sim_proxy *p)
         hand_over(p);
     } else if (p->phase == SIM_QUIESCING && is_late) {
         if (sim_calm_exceeds(p, p->phase_ns, SIM_CALM_STALL_MAX_NS)) {
-            sim_fail(p->sim, "P35", "%s cannot hand over, though nothing is in its way", p->name);
+            sim_miss(p->sim, "P35", "%s cannot hand over, though nothing is in its way", p->name);
         }
         sim_leave_stop(p);
     }

@@ -30,10 +30,8 @@ struct sim_oracle_env {
     /* The entry (index, term) is durable now on a majority of the group; else on how many of how
      * many. */
     bool (*is_durable)(void *data, uint64_t index, uint64_t term, unsigned *on, unsigned *of);
-    /* Returns true if it excuses a long wait for expiry behind other jobs. May be NULL. */
-    bool (*excuses_slow_expiry)(void *data);
-    /* Returns true if the leader must hold expiry back at present. May be NULL. */
-    bool (*holds_expiry_back)(void *data);
+    /* A job has waited too long for its expiry. May be NULL. */
+    void (*on_overdue)(void *data, uint64_t job);
     /* A request was answered, in the order of the log: the model's result, borrowed for the call.
      * Of the first application alone; may be NULL. */
     void (*on_result)(void *data, uint64_t session, const struct jsm_result *result);

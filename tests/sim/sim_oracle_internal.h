@@ -50,8 +50,6 @@ struct sim_oracle {
     struct sim_oracle_grant *grants; /* under a rate */
     size_t n_grants;
     uint64_t overdue_id, overdue_entries;
-    uint64_t overdue_idle_entries; /* those of them that could have expired a job, but did not */
-    uint64_t n_expired;
     uint64_t n_superseded; /* as of the previous result */
 };
 

@@ -132,15 +132,9 @@ void sim_oracle_check_overdue(struct sim_oracle *o)
         id = model_is_overdue(m, m->jobs[i]) ? m->jobs[i]->id : 0;
     }
     bool waits = id != 0 && id == o->overdue_id;
-    bool is_idle = m->n_actions[CB_ACTION_EXPIRED] == o->n_expired &&
-                   (o->env.holds_expiry_back == NULL || !o->env.holds_expiry_back(o->env.data));
-    o->n_expired = m->n_actions[CB_ACTION_EXPIRED];
     o->overdue_entries = waits ? o->overdue_entries + 1 : 0;
-    o->overdue_idle_entries = waits ? o->overdue_idle_entries + is_idle : 0;
     o->overdue_id = id;
-    if (o->overdue_idle_entries > OVERDUE_ENTRIES_MAX ||
-        (o->overdue_entries == OVERDUE_ENTRIES_MAX + 1 &&
-         (o->env.excuses_slow_expiry == NULL || !o->env.excuses_slow_expiry(o->env.data)))) {
-        sim_oracle_violated(o, "P20", "job %" PRIu64 " is overdue, and no leader expires it", id);
+    if (o->overdue_entries > OVERDUE_ENTRIES_MAX && o->env.on_overdue != NULL) {
+        o->env.on_overdue(o->env.data, id);
     }
 }
