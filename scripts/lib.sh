@@ -67,3 +67,20 @@ logged()
     fi
     return "$status"
 }
+
+# build PRESET [-DNAME=VALUE...] [TARGET...]: configures build/PRESET, and builds the targets, or else those of the preset.
+# The folder's lock lets scripts run at the same time.
+build()
+{
+    local preset=$1 word options=() targets=()
+    local cmake=(env -C "$ROOT" flock "build/$preset.lock" cmake)
+    for word in "${@:2}"; do
+        case $word in
+        -D*) options+=("$word") ;;
+        *) targets+=("$word") ;;
+        esac
+    done
+    require_setup
+    logged "$preset-configure" "${cmake[@]}" --preset "$preset" "${options[@]}" || return
+    logged "$preset-build" "${cmake[@]}" --build --preset "$preset" ${targets[0]:+--target} "${targets[@]}"
+}
