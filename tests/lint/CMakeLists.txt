@@ -31,7 +31,6 @@ cb_lint(structs_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/structs.py --self-
 cb_lint(terms ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/terms.py)
 cb_lint(terms_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/terms.py --self-test)
 cb_lint(mutant_patches ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/mutants.py)
-set_tests_properties(lint_mutant_patches PROPERTIES ENVIRONMENT CB_BUILD_DIR=${CMAKE_BINARY_DIR} TIMEOUT 300)
 cb_lint(mutant_patches_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/mutants.py --self-test)
 cb_lint(release_table ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/release_table.py)
 cb_lint(release_table_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/release_table.py --self-test)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each excuse of the simulator has a row in its README, and a check that uses it.
+"""Each excuse of the simulator belongs to a documented property, and a check uses it.
 
 usage: excuses.py [ROOT] | --self-test
 """
@@ -10,30 +10,27 @@ import re
 import lintlib
 
 TABLE = "tests/sim/sim_excuses.def"
-PAGE = "tests/sim/README.md"
-DEFINED = re.compile(r"^SIM_EXCUSE\((\w+), (\w+),", re.M)
-DESCRIBED = re.compile(r"^\| (\w+) \| `(\w+)` \| .+\. \|$", re.M)
+PAGE = "docs/internals/properties.md"
+DEFINED = re.compile(r"^SIM_EXCUSE\((\w+), (\w+)\)", re.M)
+PROPERTY = re.compile(r"^\| (\w+) \|", re.M)
 USED = re.compile(r"\bSIM_EXCUSE_([a-z]\w*)")
 
 
 def check(root: pathlib.Path) -> list[str]:
-    defined = set(DEFINED.findall((root / TABLE).read_text()))
-    described = {(name, prop) for prop, name in DESCRIBED.findall((root / PAGE).read_text())}
+    defined = DEFINED.findall((root / TABLE).read_text())
+    properties = PROPERTY.findall((root / PAGE).read_text())
     used = {name for path in (root / "tests/sim").glob("*.c") for name in USED.findall(path.read_text())}
-    return ([f"{PAGE}: add a row for the excuse {name} of {prop}" for name, prop in sorted(defined - described)]
-            + [f"{PAGE}: {TABLE} has no excuse {name} of {prop}" for name, prop in sorted(described - defined)]
-            + [f"{TABLE}: no check uses the excuse {name}" for name, _ in sorted(defined) if name not in used])
+    return ([f"{PAGE}: the excuse {name} needs the property {prop}" for name, prop in defined if prop not in properties]
+            + [f"{TABLE}: no check uses the excuse {name}" for name, _ in defined if name not in used])
 
 
 GOOD = {
-    TABLE: 'SIM_EXCUSE(late, P4, "it was late")\n',
-    PAGE: "| P4 | `late` | It was late. |\n",
+    TABLE: "SIM_EXCUSE(late, P4)\n",
+    PAGE: "| P4 | It may be late. |\n",
     "tests/sim/check.c": "sim_excuse(s, SIM_EXCUSE_late);\n",
 }
 BAD = [
-    ("no row", {PAGE: ""}, "add a row for the excuse late"),
-    ("no sentence", {PAGE: "| P4 | `late` | |\n"}, "add a row for the excuse late"),
-    ("an outdated row", {PAGE: GOOD[PAGE] + "| P5 | `early` | It was early. |\n"}, "has no excuse early"),
+    ("no property", {PAGE: ""}, "needs the property P4"),
     ("unused", {"tests/sim/check.c": ""}, "no check uses the excuse late"),
 ]
 

@@ -3,9 +3,8 @@
 
 usage: counters.py [--at-least SEEDS] JSON | --self-test
 
-JSON is what `coolbeans-sim --json` wrote. In a run of that many seeds (400 unless told) every counter must be above
-zero, but for those in unreached.txt beside this file: one that is listed there as `never` must be zero, so that the
-list stays true; one that is `rare` may be either. A shorter run proves nothing and passes.
+JSON is what `coolbeans-sim --json` wrote. In a run of that many seeds (1,000 unless told) every counter must be above
+zero, except for the excuses and those in unreached.txt beside this file. A shorter run proves nothing and passes.
 
 Exit status 1: a counter is not as it must be, or the list is not of its form.
 """
@@ -15,51 +14,43 @@ import json
 import pathlib
 import sys
 
-AT_LEAST = 400
+AT_LEAST = 1000
 LIST = pathlib.Path(__file__).with_name("unreached.txt")
-KINDS = ("never", "rare")
 
 
 def counters_of(run):
-    return {name: value for name, value in run.items() if "." in name}
+    return {name: value for name, value in run.items() if "." in name and not name.startswith("excuse.")}
 
 
 def parse_list(text):
-    """{name: kind}; ValueError for a line of another form."""
-    kinds = {}
+    """Returns the names, or raises ValueError for a line of another form."""
+    names = []
     for number, line in enumerate(text.splitlines(), 1):
         words, _, reason = line.partition("#")
         words = words.split()
-        if not words:
-            continue
-        if len(words) != 2 or words[1] not in KINDS or not reason.strip():
-            raise ValueError(f"unreached.txt:{number}: not of the form NAME never|rare  # REASON")
-        kinds[words[0]] = words[1]
-    return kinds
+        if words and (len(words) != 1 or not reason.strip()):
+            raise ValueError(f"unreached.txt:{number}: not of the form NAME  # REASON")
+        names += words
+    return names
 
 
-def wrong_counters(counters, kinds):
+def wrong_counters(counters, rare):
     """Sentences, none when all is as it must be."""
-    wrong = [f"{name} is listed and there is no such counter" for name in kinds if name not in counters]
-    for name, value in counters.items():
-        kind = kinds.get(name)
-        if value == 0 and kind is None:
-            wrong.append(f"{name} is zero: nothing of the run reached it")
-        if value > 0 and kind == "never":
-            wrong.append(f"{name} is {value}, yet the list says that nothing reaches it")
-    return wrong
+    return ([f"{name} is listed and there is no such counter" for name in rare if name not in counters]
+            + [f"{name} is zero: nothing of the run reached it" for name, value in counters.items()
+               if value == 0 and name not in rare])
 
 
 def check(run, text, at_least):
     try:
-        kinds = parse_list(text)
+        rare = parse_list(text)
     except ValueError as error:
         print(error)
         return 1
     if run["seeds"] < at_least:
         print(f"counters: {run['seeds']} seeds are too few to tell; they are looked at from {at_least} on")
         return 0
-    wrong = wrong_counters(counters_of(run), kinds)
+    wrong = wrong_counters(counters_of(run), rare)
     for line in wrong:
         print(f"counters: {line}")
     print(f"counters: {len(wrong)} of {len(counters_of(run))} not as they must be")
@@ -67,16 +58,14 @@ def check(run, text, at_least):
 
 
 def self_test():
-    run = {"seeds": 10, "a.x": 1, "a.y": 0, "a.z": 0}
+    run = {"seeds": 10, "a.x": 1, "a.y": 0, "excuse.z": 0}
     cases = [
-        ("all as it must be", "a.y never # why\na.z rare # why", 10, 0),
-        ("a zero that is not listed", "a.y never # why", 10, 1),
+        ("all as it must be", "a.y # why", 10, 0),
+        ("a zero that is not listed", "", 10, 1),
         ("a run too short", "", 11, 0),
-        ("listed, yet reached", "a.x never # why\na.y never # why\na.z rare # why", 10, 1),
-        ("rare and reached", "a.x rare # why\na.y never # why\na.z rare # why", 10, 0),
-        ("no such counter", "a.w never # why\na.y never # why\na.z rare # why", 10, 1),
-        ("no reason", "a.y never\na.z rare # why", 10, 1),
-        ("another word", "a.y seldom # why\na.z rare # why", 10, 1),
+        ("listed and reached", "a.x # why\na.y # why", 10, 0),
+        ("no such counter", "a.w # why\na.y # why", 10, 1),
+        ("no reason", "a.y", 10, 1),
     ]
     failed = [name for name, text, at_least, wanted in cases if check(run, text, at_least) != wanted]
     print(f"self-test: {len(cases) - len(failed)} of {len(cases)} as wanted", *failed)

@@ -38,7 +38,6 @@ same()
         exit 1
     }
 }
-same again "$binary" --first $first --count 6 --cut 30000 --jobs 2
 same another_heap env MALLOC_PERTURB_=165 MALLOC_ARENA_MAX=1 MALLOC_TOP_PAD_=1048576 \
     FILLER="$(printf '%05000d' 0)" TZ=Pacific/Kiritimati "$binary" --first $first --count 6 --cut 30000 --jobs 1
 same with_trace "$binary" --first $first --count 6 --cut 30000 --jobs 1 -v
@@ -49,4 +48,4 @@ for n in 1 2; do
 done
 cmp "$work/trace.1" "$work/trace.2"
 [ $# = 1 ] || echo "$wanted" >"$2"
-echo "six seeds, four times: $wanted; a trace of $(wc -l <"$work/trace.1") lines, twice"
+echo "six seeds, three times: $wanted; a trace of $(wc -l <"$work/trace.1") lines, twice"

@@ -20,6 +20,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 VIOLATION = re.compile(r"^seed \d+: VIOLATION (.+?) at (\d+\.\d+) s: (.*)", re.M)
+MISS = re.compile(VIOLATION.pattern.replace("VIOLATION", "MISSED BOUND"), re.M)
 CRASH = re.compile(r"^seed \d+: (CRASH .*)", re.M)
 BUG = re.compile(r"^BUG: (?:\S*/)?([^/\s:]+):\d+: (\w+): (.*)", re.M)
 FAULT = re.compile(r"^ *\d+\.\d+ fault (\d+): ", re.M)
@@ -32,7 +33,7 @@ Failure = collections.namedtuple("Failure", "word at_ms text")
 
 def failure_of(stderr):
     """None when the run was good."""
-    found = VIOLATION.search(stderr)
+    found = VIOLATION.search(stderr) or (None if CRASH.search(stderr) else MISS.search(stderr))
     if found:
         word, at, text = found.groups()
         judged = re.search(r"\bP\d+\b", text) if word == "history" else None
@@ -165,10 +166,12 @@ def self_test():
     run = Planned().shrink()
     wanted = ["--without", "lag,pause", "--skip", "0,1,2,3,4,6,7,9", "--clients", "3", "--proxies", "1", "--cut"]
     bug = "BUG: /a/b/c.c:12: f: assertion failed: x\nseed 4: CRASH by signal 6\n"
+    miss = "seed 4: MISSED BOUND P34 at 2.0 s: nobody is served\n"
     checks = [
         run.options()[:-1] == wanted and 7000 <= run.cut_ms <= 7100,
         failure_of("seed 1: VIOLATION history at 1.5 s: P14 invisible: it took 6 s\n")[:2] == ("history P14", 1500),
-        failure_of(bug)[:2] == ("c.c f", None),
+        failure_of(miss)[:2] == ("P34", 2000),
+        failure_of(miss + bug)[:2] == ("c.c f", None),
         failure_of("seed 4: CRASH by signal 11\n").word == "CRASH by signal 11",
         failure_of("a line of a log\n") is None,
     ]

@@ -11,3 +11,5 @@ cb_test(test_sim_client_real
   LINK cb_test_sim_client cb_test_history cb_base
   LABELS short
   TIMEOUT 120)
+
+cb_test(test_series_rule SOURCES test_series_rule.c)
