@@ -77,10 +77,11 @@ def build(patch: pathlib.Path, build_dir: pathlib.Path, work: pathlib.Path) -> p
 def failed_check(program: pathlib.Path, seed: int, options: list[str]) -> str | None:
     done = subprocess.run([program, "--seed", str(seed), "-q", *options], capture_output=True, text=True,
                           errors="replace", check=False)
-    failure = shrink.failure_of(done.stderr)
-    if done.returncode != 0 and failure is None:
-        raise Missed(f"the simulator exited with {done.returncode}: {done.stderr}")
-    return failure.word if failure else None
+    if done.returncode == 0:
+        return None
+    if failure := shrink.failure_of(done.stderr):
+        return str(failure.word)
+    raise Missed(f"the simulator exited with {done.returncode}: {done.stderr}")
 
 
 def detect(patch: pathlib.Path, build_dir: pathlib.Path) -> str:
