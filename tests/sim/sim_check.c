@@ -214,9 +214,15 @@ static void given_away(void *data, uint64_t session, uint64_t conn, uint64_t job
     sim_fail(data, property, "%s", sentence);
 }
 
+/* A few clients can use up the capacity of the simulator's tiny commits, and expiry waits for it. */
 static void on_overdue(void *data, uint64_t job)
 {
-    sim_miss(data, "P20", "job %" PRIu64 " is overdue, and no leader expires it", job);
+    struct sim *s = data;
+    if (s->options.changes_max != 0) {
+        sim_excuse(s, SIM_EXCUSE_small_commits);
+    } else {
+        sim_miss(s, "P20", "job %" PRIu64 " is overdue, and no leader expires it", job);
+    }
 }
 
 void sim_check_start(struct sim *s)

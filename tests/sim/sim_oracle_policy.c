@@ -134,7 +134,7 @@ void sim_oracle_check_overdue(struct sim_oracle *o)
     bool waits = id != 0 && id == o->overdue_id;
     o->overdue_entries = waits ? o->overdue_entries + 1 : 0;
     o->overdue_id = id;
-    if (o->overdue_entries > OVERDUE_ENTRIES_MAX && o->env.on_overdue != NULL) {
+    if (o->overdue_entries == OVERDUE_ENTRIES_MAX + 1 && o->env.on_overdue != NULL) {
         o->env.on_overdue(o->env.data, id);
     }
 }
