@@ -214,7 +214,7 @@ static void given_away(void *data, uint64_t session, uint64_t conn, uint64_t job
     sim_fail(data, property, "%s", sentence);
 }
 
-/* A few clients can use up the capacity of the simulator's tiny commits, and expiry waits for it. */
+/* A few clients can use up the capacity of a seed's tiny commits, and expiry waits for it. */
 static void on_overdue(void *data, uint64_t job)
 {
     struct sim *s = data;
