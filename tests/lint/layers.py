@@ -40,9 +40,10 @@ MAY_SEE = {
     "node/budget": BASE + ["node/jsm"],
     # The messages of a stream are plain structs of common/wire, which alone knows of protobuf; both
     # ends of it are pure. Of common/sys the proposer has the type of a clock: purity.sh sees that nothing is linked.
-    "node/proposer": BASE + ["common/sys", "common/metrics", "common/wire", "node/jsm", "node/entry", "node/budget"],
+    "node/proposer": BASE + ["common/sys", "common/metrics", "common/wire", "node/jsm", "node/entry", "node/budget",
+                             "common/version"],
     "proxy/protocol": BASE,
-    "proxy/engine": BASE + ["common/metrics", "common/wire", "proxy/protocol"],
+    "proxy/engine": BASE + ["common/metrics", "common/version", "common/wire", "proxy/protocol"],
     # The glue: each owns one library.
     "node/store": BASE + ["common/sys"],
     "node/link": BASE + ["common/sys", "common/tls"],
@@ -65,7 +66,8 @@ MAY_SEE = {
     "node/core": BASE + ["common/sys", "common/wire", "node/jsm", "node/entry", "node/store", "node/replica",
                          "node/proposer", "node/budget", "node/health", "node/scheduler"],
     "node/peers": BASE + ["common/sys", "common/wire", "node/core"],
-    "node/members": BASE + ["common/sys", "common/wire", "node/store", "node/core", "node/peers", "node/roster"],
+    "node/members": BASE + ["common/sys", "common/wire", "node/store", "node/core", "node/peers", "node/roster",
+                            "common/version"],
     # Reads the other rooms, and changes none.
     "node/report": COMMON + ["node/store", "node/link", "node/core", "node/members", "node/datadir", "node/upkeep",
                              "node/service", "node/metrics", "node/history"],
@@ -80,7 +82,7 @@ MAY_SEE = {
     "proxy/identity": BASE + ["common/sys", "common/wire"],
     "proxy/listen": BASE + ["common/sys", "proxy/options", "proxy/server"],
     "proxy/leave": BASE + ["common/sys", "proxy/engine", "proxy/server", "proxy/listen"],
-    "proxy/cluster": BASE + ["common/sys", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/identity",
+    "proxy/cluster": BASE + ["common/sys", "common/version", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/identity",
                              "proxy/process"],
     # Composition: the only places that know everything of their daemon.
     "node": COMMON + NODE + ["common/version"],

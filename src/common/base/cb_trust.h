@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 struct cb_trust {
-    uint32_t cas;     /* without those below another; 0: no TLS, or a release up to 0.5.0 */
+    uint32_t cas;     /* without those below another; 0: no TLS */
     uint32_t revoked; /* distinct names and serial numbers */
     uint64_t digest;  /* of those, in any order */
     uint32_t ignored; /* lists that have no effect */

@@ -25,7 +25,7 @@ const char *const alarm_names[ALARM_END] = {
 
 /* ---- figures ---- */
 
-/* Returns false for an older leader, and for a tube that has had no worker. */
+/* Returns false for a tube that has had no worker. */
 static bool has_progress(const struct wire_tube_row *t)
 {
     return t->progress.run_limit_ms != 0;
@@ -93,7 +93,7 @@ static bool lacks_workers(const struct wire_tube_row *t)
 static enum concern judge_blocker(const struct wire_tube_row *t)
 {
     const struct wire_tube_suspect *s = &t->flow.suspect;
-    if (s->role != WIRE_SUSPECT_BLOCKS) { /* an older leader does not describe the job */
+    if (s->role != WIRE_SUSPECT_BLOCKS) { /* the row does not describe the job */
         return t->groups.blocked_ms >= MINUTE_MS ? CONCERN_NOTICE : CONCERN_NORMAL;
     }
     if (s->state == CB_STATE_BURIED) {
@@ -126,7 +126,7 @@ static bool is_stalled(const struct wire_tube_row *t)
 /* Jobs were available for a minute, and one of them has waited for more than a poll. */
 static bool has_backlog(const struct wire_tube_row *t)
 {
-    /* The figures of an older leader include the jobs of groups that cannot run. */
+    /* Without progress, the figures include the jobs of groups that cannot run. */
     bool counts_closed_groups =
         !has_progress(t) && (t->groups.closed > 0 || judge_blocker(t) != CONCERN_NORMAL);
     return has_work(t) && t->open_ms >= MINUTE_MS && diagnosis_backlog_age_ms(t) >= POLL_MS &&
@@ -161,7 +161,7 @@ static uint64_t failed_jobs(const struct wire_tube_row *t)
     return t->buried + t->dead_letters + t->failed_elsewhere;
 }
 
-/* The node compares the latest jobs with the earlier ones. An older leader counts only runs. */
+/* The node compares the latest jobs with the earlier ones. Without progress, runs count. */
 static bool is_failing(const struct wire_tube_row *t)
 {
     const struct wire_tube_flow *f = &t->flow;
@@ -186,7 +186,7 @@ static bool is_expiring(const struct wire_tube_row *t)
 
 static bool has_many_retries(const struct wire_tube_row *t)
 {
-    /* An older leader has only the longer period, which can only have more. */
+    /* Without a flow there is only the longer period, which can only have more. */
     uint64_t successes = t->flow.quiet_ms != 0 ? cb_excess(t->flow.runs, t->flow.failures)
                                                : cb_excess(t->activity.runs, t->activity.failures);
     return t->retrying >= MANY_JOBS && t->retrying > cb_max(successes, failed_jobs(t));

@@ -1,7 +1,7 @@
 /* Decides whether a tube is in trouble, and why its jobs wait (reference/diagnosis.md, ADR 42).
  *
  * Symptoms decide the concern, and the state explains them. The result depends only on the tube's
- * row. An older leader leaves fields at 0, so the rules that need them do not match.
+ * row. Fields that were not measured are 0, so the rules that need them do not match.
  * Owns:     nothing.
  * Threads:  any. */
 #ifndef CB_COMMON_DIAGNOSIS_DIAGNOSIS_H

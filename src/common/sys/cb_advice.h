@@ -15,7 +15,7 @@
 #define CB_INSTALLATION_MAX 16
 
 enum cb_installation {
-    CB_INSTALLATION_UNKNOWN, /* a release up to 0.3.0; its advice is that of the packages */
+    CB_INSTALLATION_UNKNOWN, /* not reported; its advice is that of the packages */
     CB_INSTALLATION_PACKAGES,
     CB_INSTALLATION_TARBALL,
     CB_INSTALLATION_SOURCE, /* systemd units from `cmake --install` */

@@ -1,6 +1,5 @@
 /* Who a certificate stands for: its subject alternative name coolbeans://CLUSTER/ROLE/NAME.
  * With ?namespace=NS it is limited to that namespace, and an operator is then called `team`.
- * Releases up to 0.4.0 reject that form, because no name has a question mark.
  *
  * Owns:     nothing.
  * Threads:  any.

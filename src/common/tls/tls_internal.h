@@ -9,7 +9,7 @@
 #include "common/tls/tls.h"
 
 #define TLS_REJECTION_MAX 400
-/* The ALPN name that our programs offer since the release after 0.4.0. */
+/* A node of 0.9.0 throttles a client that does not offer this ALPN name. */
 #define TLS_CURRENT_PROTOCOL "coolbeans/2"
 
 /* The state of tls_poll. Each number is a digest of the content of all files. */

@@ -3,7 +3,7 @@
 #include "cluster.pb-c.h"
 #include "common/wire/wire_table.h"
 
-/* ---- the parts, which the first release asks for one by one ---- */
+/* ---- the parts ---- */
 
 static const struct wire_field identify_request_fields[] = {
     [1] = WIRE_FIELD(wire_identify_request, cluster),
@@ -58,7 +58,6 @@ static const struct wire_field clock_reply_fields[] = {
 };
 static const struct wire_table clock_reply =
     WIRE_TABLE(clock_reply, clock_reply_fields, check_clock_reply);
-WIRE_DEFINE_VALUE(wire_clock_reply, clock_reply)
 
 static enum wire_error check_digests_reply(const void *decoded)
 {
@@ -79,7 +78,6 @@ static const struct wire_field digests_reply_fields[] = {
 };
 static const struct wire_table digests_reply =
     WIRE_TABLE(digests_reply, digests_reply_fields, check_digests_reply);
-WIRE_DEFINE_VALUE(wire_digests_reply, digests_reply)
 
 /* ---- the exchange ---- */
 

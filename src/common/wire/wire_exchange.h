@@ -23,7 +23,6 @@ enum wire_identify_state {
     WIRE_IDENTIFY_STATE_END
 };
 
-/* ClockRequest and DigestsRequest are its first two fields, and are written and read as this. */
 struct wire_identify_request {
     uint64_t cluster;
     uint64_t id;
@@ -110,8 +109,6 @@ void wire_exchange_request_encode(const struct wire_exchange_request *m, struct 
 void wire_exchange_reply_encode(const struct wire_exchange_reply *m, struct cb_buf *out);
 void wire_identify_request_encode(const struct wire_identify_request *m, struct cb_buf *out);
 void wire_identify_reply_encode(const struct wire_identify_reply *m, struct cb_buf *out);
-void wire_clock_reply_encode(const struct wire_clock_reply *m, struct cb_buf *out);
-void wire_digests_reply_encode(const struct wire_digests_reply *m, struct cb_buf *out);
 
 /* On an error `m` holds nothing to be used. */
 CB_MUST_USE enum wire_error wire_exchange_request_decode(struct wire_exchange_request *m,
@@ -122,9 +119,5 @@ CB_MUST_USE enum wire_error wire_identify_request_decode(struct wire_identify_re
                                                          struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_identify_reply_decode(struct wire_identify_reply *m,
                                                        struct cb_span bytes);
-CB_MUST_USE enum wire_error wire_clock_reply_decode(struct wire_clock_reply *m,
-                                                    struct cb_span bytes);
-CB_MUST_USE enum wire_error wire_digests_reply_decode(struct wire_digests_reply *m,
-                                                      struct cb_span bytes);
 
 #endif

@@ -31,9 +31,8 @@
 #include "common/wire/wire_error.h"
 
 #define WIRE_PROTOCOL_VERSION 1
-/* Of it: what a node tells that it understands. */
+/* Proxies of 0.9.0 use fewer features with a node that reports less. */
 #define WIRE_PROTOCOL_REVISION 3
-#define WIRE_REVISION_HELD_JOBS 3 /* the first one with WIRE_READ_HELD_JOBS */
 
 struct wire_arena;
 
@@ -97,6 +96,7 @@ struct wire_attach {
     uint64_t number;
     uint64_t seen_result;
     uint64_t cluster;
+    uint32_t level_max; /* the highest feature level that the proxy supports; 0: unknown */
 };
 
 struct wire_request {

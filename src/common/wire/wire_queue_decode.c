@@ -115,6 +115,7 @@ static enum wire_error set_attach(struct wire_to_node *m, const Coolbeans__V1__A
         .number = p->number,
         .seen_result = p->seen_result,
         .cluster = p->cluster,
+        .level_max = p->level_max,
     };
     if (a->name.len == 0 || a->name.len > CB_PROXY_NAME_MAX || a->address.len > CB_ADDRESS_MAX) {
         return WIRE_BAD_LENGTH;

@@ -24,6 +24,7 @@ static Coolbeans__V1__Attach *make_attach(struct wire_arena *a, const struct wir
         .number = from->number,
         .seen_result = from->seen_result,
         .cluster = from->cluster,
+        .level_max = from->level_max,
     };
     return p;
 }

@@ -63,8 +63,7 @@ static int submit(struct replica *r, struct request *q, const struct raft_buffer
     return rv;
 }
 
-enum replica_propose_result
-replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
+enum replica_propose_result replica_propose(struct replica *r, struct cb_span bytes)
 {
     CB_ASSERT(r->started && r->depth == 0);
     CB_ASSERT(bytes.len > 0 && bytes.len <= CB_ENTRY_SIZE_MAX);
@@ -91,7 +90,7 @@ replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
     if (buf.base == NULL) {
         replica_die(r, "out of memory for an entry of %zu bytes", buf.len);
     }
-    replica_entry_frame_write(buf.base, bytes, is_indexed ? index : 0);
+    replica_entry_frame_write(buf.base, bytes, index);
     struct request *q = cb_calloc(1, sizeof *q);
     enum replica_propose_result result = REPLICA_PROPOSED;
     replica_enter(r);

@@ -145,7 +145,6 @@ bool server_restore(struct server *s, int fd, struct cb_reader *in)
         server_conn_dismiss(c);
     } else {
         c->is_restored = true;
-        cb_tcp_enable_probes(fd); /* 0.7.0 and older set other values */
         engine_client_limit(c->client, &l->port.scope);
         if (s->adopt != NULL) {
             engine_client_watch_jobs(c->client, server_now(s)); /* for lacks_relay */

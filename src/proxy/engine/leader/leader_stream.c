@@ -64,12 +64,10 @@ uint64_t leader_wake_ns(const struct leader *l)
 
 bool leader_refuse(struct leader *l, const struct wire_attached *a)
 {
-    /* A deposed leader lacks what the cluster has done since. Up to 0.3.0, a node reports its
-     * member list only on the watch. */
+    /* A deposed leader lacks what the cluster has done since. */
     if (a->term < l->led_term || leader_is_other_cluster(l, a->cluster)) {
         leader_abandon(l, ENGINE_NOTE_STREAM_LEFT, l->led_term);
-    } else if (a->members_index != 0 ? leader_is_older_list(l, a->members_index)
-                                     : leader_has_older_list(l, l->node)) {
+    } else if (leader_is_older_list(l, a->members_index)) {
         leader_abandon(l, ENGINE_NOTE_OLDER_MEMBERS, 0);
     }
     return l->stream == LEADER_NO_STREAM;
