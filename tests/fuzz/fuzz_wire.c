@@ -138,14 +138,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct wire_status status = {0};
     struct wire_identify_reply reply;
     struct wire_leadership leadership;
-    struct wire_clock_reply clock;
-    struct wire_digests_reply digests;
     struct wire_exchange_request question;
     struct wire_exchange_reply answer;
     if (wire_exchange_request_decode(&question, in) == WIRE_OK) {
         CB_ASSERT(question.n_members <= CB_CLUSTER_NODES_MAX);
     }
     if (wire_exchange_reply_decode(&answer, in) == WIRE_OK) {
+        const struct wire_clock_reply *clock = &answer.clock;
+        const struct wire_digests_reply *digests = &answer.digests;
+        CB_ASSERT(clock->now_ns <= CB_CLUSTER_CLOCK_MAX && clock->knows == (clock->term != 0));
+        CB_ASSERT(clock->begun <= clock->index);
+        CB_ASSERT(digests->n <= CB_DIGESTS_TOLD && (digests->n == 0 || digests->index[0] > 0));
         CB_ASSERT(answer.who.id != 0 && answer.n_members <= CB_CLUSTER_NODES_MAX);
     }
     try_to_node(in);
@@ -165,13 +168,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct wire_reach reach;
     if (wire_reach_decode(&reach, in) == WIRE_OK) {
         CB_ASSERT(reach.n_usable <= CB_CLUSTER_NODES_MAX && reach.padding.len == 0);
-    }
-    if (wire_clock_reply_decode(&clock, in) == WIRE_OK) {
-        CB_ASSERT(clock.now_ns <= CB_CLUSTER_CLOCK_MAX && clock.knows == (clock.term != 0));
-        CB_ASSERT(clock.begun <= clock.index);
-    }
-    if (wire_digests_reply_decode(&digests, in) == WIRE_OK) {
-        CB_ASSERT(digests.n <= CB_DIGESTS_TOLD && (digests.n == 0 || digests.index[0] > 0));
     }
     if (wire_status_decode(&status, in) == WIRE_OK) {
         CB_ASSERT(status.n_members <= status.cap_members);

@@ -10,7 +10,6 @@ foreach(name unary stream shutdown death health slow tls threads pump cork)
     ENVIRONMENT "${CB_TEST_ENVIRONMENT}")
 endforeach()
 
-cb_test(test_rpc_intake SOURCES test_rpc_intake.c LINK cb_rpc)
 cb_test(test_rpc_tcp SOURCES test_rpc_tcp.c LINK cb_rpc)
 target_link_options(test_rpc_tcp PRIVATE -Wl,--wrap=getsockopt)
 

@@ -140,17 +140,12 @@ static const struct rpc_method methods[] = {
     {.path = "/t/Refuse", .on_stream = on_refuse},
 };
 
-static void limit_older_clients(struct fixture *f)
-{
-    rpc_limit_older_clients(f->rpc, 1);
-}
-
 static int setup(void **state)
 {
     static struct fixture f;
     memset(&server, 0, sizeof server);
     memset(&client, 0, sizeof client);
-    fixture_open(&f, methods, sizeof methods / sizeof methods[0], limit_older_clients);
+    fixture_open(&f, methods, sizeof methods / sizeof methods[0], NULL);
     *state = &f;
     return 0;
 }
@@ -257,7 +252,7 @@ static void pause_stops_the_sender(void **state)
 }
 
 /* With a fixed window of 64 KiB, the second message could not be sent. */
-static void a_current_client_keeps_its_window(void **state)
+static void a_client_keeps_its_window(void **state)
 {
     enum { MESSAGES = 16, SIZE = 64 * 1024 };
     struct fixture *f = *state;
@@ -376,7 +371,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(echoes_in_batches, setup, teardown),
         cmocka_unit_test_setup_teardown(echoes_single_messages, setup, teardown),
         cmocka_unit_test_setup_teardown(pause_stops_the_sender, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_current_client_keeps_its_window, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_client_keeps_its_window, setup, teardown),
         cmocka_unit_test_setup_teardown(pause_keeps_the_last_message, setup, teardown),
         cmocka_unit_test_setup_teardown(finish_names_the_leader, setup, teardown),
         cmocka_unit_test_setup_teardown(finish_sends_what_is_on_its_way, setup, teardown),

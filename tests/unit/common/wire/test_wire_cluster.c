@@ -283,24 +283,32 @@ static void clock_is_frozen(void **state)
                      WIRE_BAD_ENCODING);
 
     cb_buf_clear(&b);
-    struct wire_clock_reply reply = {
-        .cluster = 3, .id = 4, .knows = true, .now_ns = 300, .index = 6, .term = 7, .begun = 5};
-    wire_clock_reply_encode(&reply, &b);
-    assert_golden(&b, "08031004180120ac02280630073805");
-    struct wire_clock_reply back;
-    assert_int_equal(wire_clock_reply_decode(&back, cb_buf_span(&b)), WIRE_OK);
+    const struct wire_exchange_reply reply = {.who = {.state = 1, .id = 2},
+                                              .clock = {.cluster = 3,
+                                                        .id = 4,
+                                                        .knows = true,
+                                                        .now_ns = 300,
+                                                        .index = 6,
+                                                        .term = 7,
+                                                        .begun = 5}};
+    wire_exchange_reply_encode(&reply, &b);
+    assert_golden(&b, "0a0408011802120f08031004180120ac022806300738051a00");
+    struct wire_exchange_reply back;
+    const struct wire_clock_reply *c = &back.clock;
+    assert_int_equal(wire_exchange_reply_decode(&back, cb_buf_span(&b)), WIRE_OK);
     cb_buf_fini(&b);
-    assert_true(back.cluster == 3 && back.id == 4 && back.knows);
-    assert_true(back.now_ns == 300 && back.index == 6 && back.term == 7 && back.begun == 5);
+    assert_true(c->cluster == 3 && c->id == 4 && c->knows);
+    assert_true(c->now_ns == 300 && c->index == 6 && c->term == 7 && c->begun == 5);
 }
 
 static enum wire_error check_clock(const struct wire_clock_reply *m)
 {
     struct cb_buf b = CB_BUF_NULL;
-    struct wire_clock_reply back;
-    wire_clock_reply_encode(m, &b);
-    enum wire_error e = wire_clock_reply_decode(&back, cb_buf_span(&b));
-    assert_true(e == WIRE_OK || (back.now_ns == 0 && back.term == 0));
+    struct wire_exchange_reply back;
+    wire_exchange_reply_encode(
+        &(struct wire_exchange_reply){.who = {.state = 1, .id = 2}, .clock = *m}, &b);
+    enum wire_error e = wire_exchange_reply_decode(&back, cb_buf_span(&b));
+    assert_true(e == WIRE_OK || (back.clock.now_ns == 0 && back.clock.term == 0));
     cb_buf_fini(&b);
     return e;
 }
@@ -327,8 +335,6 @@ static void clocks_are_checked(void **state)
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         assert_int_equal(check_clock(&bad[i]), WIRE_BAD_RANGE);
     }
-    struct wire_clock_reply back;
-    assert_int_equal(wire_clock_reply_decode(&back, cb_span_str("\xff")), WIRE_BAD_ENCODING);
 }
 
 static void state_is_frozen(void **state)

@@ -77,7 +77,7 @@ static void to_node_is_frozen(void **state)
     struct wire_to_node m = {
         .seq = 21,
         .has_attach = true,
-        .attach = {31, cb_span_str("proxy"), 32, 33, cb_span_str("addr"), 34, 35, 36, 0},
+        .attach = {31, cb_span_str("proxy"), 32, 33, cb_span_str("addr"), 34, 35, 36, 0, 0},
         .acked_result = 22,
         .requests = requests,
         .n_requests = 4,
@@ -184,9 +184,9 @@ static void revision_2_is_frozen(void **state)
 static void cluster_is_frozen(void **state)
 {
     (void)state;
-    const struct wire_to_node up = {.has_attach = true,
-                                    .attach = {.name = cb_span_str("p"), .cluster = 300}};
-    assert_to_node_is(&up, "120612017048ac02");
+    const struct wire_to_node up = {
+        .has_attach = true, .attach = {.name = cb_span_str("p"), .cluster = 300, .level_max = 11}};
+    assert_to_node_is(&up, "120812017048ac02500b");
     const struct wire_to_proxy down = {.has_attached = true, .attached.cluster = 300};
     assert_to_proxy_is(&down, "120340ac02");
     struct cb_buf b = CB_BUF_NULL;
@@ -290,7 +290,7 @@ static void fill_to_node(struct wire_to_node *m)
     if (m->has_attach) {
         m->attach =
             (struct wire_attach){some_u32(), some_name(), some_u64(), some_u64(), some_name(),
-                                 some_u64(), some_u64(),  some_u64(), some_u64()};
+                                 some_u64(), some_u64(),  some_u64(), some_u64(), some_u32()};
     }
     m->acked_result = some_u64();
     uint64_t number = 1 + some_u32();

@@ -77,7 +77,6 @@ static void it_is_raised_when_all_can(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    assert_true(r->replica.is_indexed);
     said[3] = CURRENT;
     assert_int_equal(level_after(r, 5), CURRENT);
     assert_int_equal(core_level_wanted(r->core), CURRENT);

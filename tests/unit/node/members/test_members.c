@@ -359,6 +359,73 @@ static void a_directory_that_will_not_do_is_refused(void **state)
     ASSERT_DIES("a later version", identity_load(&me, &config.identity));
 }
 
+/* What another member replies, if the node's own data is below the lowest feature level. */
+enum member_is { SILENT, OLD, LOWEST, CURRENT, FOREIGN, OLD_LEADER, LOWEST_LEADER, CURRENT_LEADER };
+
+static void reply_as(uint64_t id, const char *address, enum member_is kind)
+{
+    struct wire_exchange_reply reply =
+        other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER + (kind == FOREIGN));
+    reply.who.id = id;
+    reply.is_serving = kind >= OLD_LEADER;
+    if (kind == OLD || kind == OLD_LEADER) {
+        reply.who.level_max = CB_VERSION_LOWEST_LEVEL - 1;
+    } else if (kind == LOWEST || kind == LOWEST_LEADER) {
+        reply.who.level_max = CB_VERSION_LOWEST_LEVEL;
+    }
+    fake_peers_net_answer(&net, address, kind == SILENT ? NULL : &reply);
+}
+
+static bool is_admitted_beside(enum member_is second, enum member_is third)
+{
+    for (int round = 0; round < 5; round++) {
+        reply_as(2, "b:1", second);
+        reply_as(3, "c:1", third);
+        next_round();
+    }
+    return takes_part;
+}
+
+static void start_with_old_data(const char *list)
+{
+    have_taken_part();
+    has_state = false;
+    assert_true(roster_parse(&config.identity.first, cb_span_str(list)));
+    start();
+}
+
+static void old_data_waits_for_a_majority_and_for_older_members(void **state)
+{
+    (void)state;
+    static const struct {
+        enum member_is second, third;
+        bool is_admitted;
+    } cases[] = {
+        {SILENT, SILENT, false},     {FOREIGN, SILENT, false},     {OLD, OLD_LEADER, false},
+        {OLD, SILENT, false},        {CURRENT, OLD_LEADER, false}, {OLD, LOWEST_LEADER, false},
+        {CURRENT, CURRENT, true},    {CURRENT, SILENT, true},      {SILENT, LOWEST, true},
+        {OLD, CURRENT_LEADER, true},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char text[CB_WAITS_TEXT_MAX + 1];
+        start_with_old_data("1 n1 a:1\n2 n2 b:1\n3 n3 c:1\n");
+        assert_int_equal(is_admitted_beside(cases[i].second, cases[i].third), cases[i].is_admitted);
+        if (!takes_part) {
+            assert_non_null(strstr(members_trouble(members, text), CB_VERSION_OLDEST_PEER));
+            assert_true(is_admitted_beside(CURRENT, SILENT)); /* without a restart */
+        }
+    }
+}
+
+/* An empty directory is below the lowest feature level too, and non-voters may be dead. */
+static void a_raised_cluster_admits_a_node_without_a_majority(void **state)
+{
+    (void)state;
+    start_with_old_data("1 n1 a:1\n2 n2 b:1\n3 n3 c:1\n4 n4 d:1\n");
+    assert_false(is_admitted_beside(CURRENT, SILENT));
+    assert_true(is_admitted_beside(CURRENT_LEADER, SILENT));
+}
+
 static void a_silent_host_is_hardly_waited_for(void **state)
 {
     (void)state;
@@ -541,6 +608,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_cluster_that_the_host_has_left_does_not_capture_a_joiner,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_directory_that_will_not_do_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(old_data_waits_for_a_majority_and_for_older_members, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_raised_cluster_admits_a_node_without_a_majority, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_silent_host_is_hardly_waited_for, setup, teardown),
         cmocka_unit_test_setup_teardown(a_connection_left_behind_is_waited_out_and_a_copy_ends,
                                         setup, teardown),

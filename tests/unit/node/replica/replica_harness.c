@@ -197,7 +197,6 @@ static void member_create(struct member *m)
     m->confirmed = 0;
     m->swap_pending = false;
     m->r = replica_create(&config, &events, &env, fake_node_boot(m->node));
-    replica_require_history(m->r);
 }
 
 void member_bootstrap(struct member *m)
@@ -243,7 +242,7 @@ uint64_t member_commit_index(struct member *m)
 enum replica_propose_result member_propose(struct member *m, const char *text)
 {
     fake_node_enter(m->node);
-    enum replica_propose_result result = replica_propose(m->r, cb_span_str(text), true);
+    enum replica_propose_result result = replica_propose(m->r, cb_span_str(text));
     fake_node_leave(m->node);
     return result;
 }

@@ -1,5 +1,5 @@
-/* Proves that a leader finds out that it leads without a write to any disk, that one which was
- * replaced never does, and that members of the first release are not asked. */
+/* Proves that a leader finds out that it leads without a write to any disk, and that one which was
+ * replaced never does. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
@@ -101,27 +101,6 @@ static void one_that_was_replaced_is_not(void **state)
     assert_int_equal(confirm(old), 0);
 }
 
-static void forget_what_it_can(void *ctx, raft_id from, const struct raft_message *m)
-{
-    (void)ctx;
-    (void)from;
-    /* The world sends a copy of what it shows here. */
-    if (m->type == RAFT_APPEND_ENTRIES_RESULT) {
-        ((struct raft_message *)(uintptr_t)m)->append_entries_result.features = 1;
-    }
-}
-
-static void members_of_the_first_release_are_not_asked(void **state)
-{
-    (void)state;
-    fake_world_on_send(c.world, forget_what_it_can, NULL);
-    run(300);
-    assert_int_equal(confirm(leader), 0);
-    fake_world_on_send(c.world, NULL, NULL);
-    run(300);
-    assert_int_not_equal(confirm(leader), 0);
-}
-
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -131,7 +110,6 @@ int main(void)
         TEST(questions_in_a_row_are_answered),
         TEST(one_of_two_others_is_enough),
         TEST(one_that_was_replaced_is_not),
-        TEST(members_of_the_first_release_are_not_asked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -119,7 +119,7 @@ static void propose_some(uv_timer_t *timer)
     char text[64];
     int len = snprintf(text, sizeof text, "%zu %d %llu", p->at, (int)getpid(),
                        (unsigned long long)p->proposals++);
-    (void)!replica_propose(p->r, cb_span(text, (size_t)len), true);
+    (void)!replica_propose(p->r, cb_span(text, (size_t)len));
 }
 
 static struct replica_config config_of(size_t at)
@@ -155,7 +155,6 @@ static void process_main(size_t at)
     struct replica_uv_config uv = {.dir = dirs[at]};
     struct replica_uv *u = replica_uv_open(&p.loop, &uv, &config, &events);
     p.r = replica_uv_replica(u);
-    replica_require_history(p.r);
     if (replica_uv_start(u) != REPLICA_STARTED) {
         cb_die("%s", replica_message(p.r));
     }

@@ -165,7 +165,7 @@ static int setup(void **state)
         .exchange = exchange,
         .change = change,
     };
-    service = service_create(rpc, &source, UINT64_MAX);
+    service = service_create(rpc, &source);
     struct cb_buf error;
     cb_buf_init(&error);
     snprintf(address, sizeof(address), "127.0.0.1:%u", free_port());

@@ -79,7 +79,7 @@ static int setup(void **state)
     cb_buf_append_str(&part, "records");
     assert_int_equal(uv_loop_init(&loop), 0);
     rpc = rpc_create(&loop);
-    service = service_create(rpc, &source, UINT64_MAX);
+    service = service_create(rpc, &source);
     snprintf(address, sizeof(address), "127.0.0.1:%u", free_port());
     assert_true(service_listen(service, address, &error));
     service_start(service);

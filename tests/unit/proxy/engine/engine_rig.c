@@ -467,15 +467,9 @@ void rig_unwatched(struct rig *r, uint32_t node)
 
 void rig_start(struct rig *r)
 {
-    rig_start_at(r, CB_VERSION_FEATURE_LEVEL);
-}
-
-void rig_start_at(struct rig *r, uint32_t level)
-{
     rig_init(r);
     rig_flush(r);
     rig_attached(r, 9, 0, 0);
-    r->reply.levels.cluster = level;
     rig_deliver(r, 1, 0);
     rig_writable(r); /* says that all was resent */
     rig_deliver(r, 2, 0);

@@ -108,7 +108,5 @@ void rig_hand_over(struct rig *r);
 
 /* Attached as session 9 to a fresh node, trace forgotten. */
 void rig_start(struct rig *r);
-/* The same in a cluster of that feature level. */
-void rig_start_at(struct rig *r, uint32_t level);
 
 #endif

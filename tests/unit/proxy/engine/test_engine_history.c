@@ -141,13 +141,11 @@ static void a_leader_with_an_older_list_gets_no_requests(CB_UNUSED void **state)
     attach(1, TERM + 5, (struct wire_attached){.session = 10, .members_index = 1});
     assert_false(is_attached());
     assert_true(has_noted(ENGINE_NOTE_OLDER_MEMBERS));
-    tell(1, report(TERM + 5, 1, 1, 2)); /* an older release has the index only here */
-    attach(1, TERM + 5, (struct wire_attached){.session = 10});
-    assert_false(is_attached());
+    tell(1, report(TERM + 5, 1, 1, 2));
     assert_false(r->clients[0].close_asked);
 
     pass_without_leader(60000);
-    attach(1, TERM + 5, (struct wire_attached){.session = 10});
+    attach(1, TERM + 5, (struct wire_attached){.session = 10, .members_index = 1});
     assert_false(is_attached() || has_noted(ENGINE_NOTE_WENT_BACK));
 }
 

@@ -82,12 +82,6 @@ static struct side a_job_that_moves_meanwhile_is_found[] = {
     {"NOT_FOUND\r\n", "peek 12\r\n"},
 };
 
-static struct side an_older_cluster_kicks_only_the_wanted_state[] = {
-    {"kick-if 5 buried\r\n", "KICKED 0\r\n"},
-    {"UNSUPPORTED\r\nNOT_FOUND\r\n", "kick-if 5 buried\r\npeek-buried\r\n"},
-    {"", ""},
-};
-
 #define PLAY(sides) .name = #sides, .test_func = play, .initial_state = (sides)
 
 int main(void)
@@ -98,7 +92,6 @@ int main(void)
         {PLAY(nobody_answers_for_a_dead_server)},
         {PLAY(an_impossible_reply_is_left_out)},
         {PLAY(a_job_that_moves_meanwhile_is_found)},
-        {PLAY(an_older_cluster_kicks_only_the_wanted_state)},
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
