@@ -6,13 +6,11 @@ set(CB_TESTS_DIR ${CMAKE_CURRENT_SOURCE_DIR})
 find_program(CB_PYTHON3 python3 HINTS /usr/bin REQUIRED)
 set(CB_PYTHON env CBTEST_PYTHON=${CB_PYTHON3} ${CB_TESTS_DIR}/run)
 
-# The versions of releases.txt, and their different feature levels.
+# The versions of releases.txt.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
 file(STRINGS releases.txt cb_release_rows REGEX "^[ \t]*[0-9]")
 list(TRANSFORM cb_release_rows STRIP)
 list(TRANSFORM cb_release_rows REPLACE "[ \t].*" "" OUTPUT_VARIABLE CB_RELEASES)
-list(TRANSFORM cb_release_rows REPLACE ".*[ \t]" "" OUTPUT_VARIABLE CB_RELEASED_LEVELS)
-list(REMOVE_DUPLICATES CB_RELEASED_LEVELS)
 list(GET CB_RELEASES -1 CB_LAST_RELEASE)
 
 # What the others link comes first.

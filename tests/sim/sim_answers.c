@@ -180,9 +180,7 @@ void sim_answers_closed_grant(
         i++;
     }
     s->counters.grants_uncounted += !counts;
-    enum sim_excuse excuse =
-        sim_delivery_is_untracked(g->delivery, i) ? SIM_EXCUSE_old_handover : SIM_NO_EXCUSE;
-    if (counts ? !sim_delivery_may_count(g->delivery, i) && !sim_excuse(s, excuse)
+    if (counts ? !sim_delivery_may_count(g->delivery, i)
                : sim_delivery_must_count(g->delivery, i)) {
         sim_fail(s, "P21", "the grant of request %" PRIu64 " in session %" PRIu64 " %s", request,
                  session,

@@ -7,13 +7,6 @@
 
 #include <stdint.h>
 
-#include "sim_released_levels.h" /* CMake generates it from tests/releases.txt */
-
-#define SIM_LEVEL_COUNTERS(X, n)                                                                   \
-    X(level_##n##_entries,                                                                         \
-      "entries at feature level " #n " in clusters that began with its release")                   \
-    X(level_##n##_upgrades, "such clusters that were upgraded completely")
-
 /* What has to have happened in a long run, or the simulator does not reach what it is for. */
 #define SIM_COUNTERS(X)                                                                            \
     X(elections, "leaders that began a term")                                                      \
@@ -134,9 +127,7 @@
     X(held_puts_reported, "statuses checked while a put was held back")                            \
     X(refused_puts_reported, "statuses checked while puts were refused")                           \
     X(spaces_short, "times that the log said that too few disks have room")                        \
-    SIM_RELEASED_LEVELS(SIM_LEVEL_COUNTERS, X)                                                     \
-    X(old_policy_actions, "actions of policies below the highest feature level")                   \
-    X(raised_with_policies, "clusters whose feature level was raised after such actions")          \
+    X(upgrades, "clusters that served with members of the last release, and were then raised")     \
     X(puts_refused, "puts that were refused because of it")                                        \
     X(parts_told, "parts of a state that a node had from another")                                 \
     X(parts_flipped, "parts of a state that were damaged on their way")                            \
@@ -215,7 +206,6 @@
     X(changes_done, "changes of the members that were asked for as the tool does, and done")       \
     X(removals_noticed, "nodes that learnt from others that they were removed")                    \
     X(copies_refused, "copies of a directory that ended before they took part")                    \
-    X(exchanges_unknown, "questions that an old program wanted in parts")                          \
     X(links_slow, "times the links of a node carried few bytes")                                   \
     X(streams_slow, "times the link of a proxy carried few bytes")                                 \
     X(streams_stalled, "streams cancelled because others waited for their memory")                 \

@@ -77,8 +77,3 @@ bool sim_delivery_must_count(const struct sim_delivery *d, size_t grant)
     }
     return is_within(d, grant, d->was_dismissed ? d->acknowledged : d->read);
 }
-
-bool sim_delivery_is_untracked(const struct sim_delivery *d, size_t grant)
-{
-    return is_within(d, grant, d->untracked);
-}

@@ -22,7 +22,6 @@ struct sim_delivery {
     size_t n_acks;
     uint64_t acknowledged; /* as of the last sim_delivery_update */
     uint64_t reset_ns;
-    uint64_t untracked;  /* written before a handover whose layout has no receipts */
     bool was_dismissed;  /* the proxy closed the connection without waiting for its output */
     bool follows_an_end; /* it was reset just after another client of the proxy had left */
 
@@ -40,6 +39,5 @@ void sim_delivery_update(struct sim_delivery *d, uint64_t now_ns);
 /* P21, for the connection's grant with that index. Between the two, the proxy may choose. */
 bool sim_delivery_may_count(const struct sim_delivery *d, size_t grant);
 bool sim_delivery_must_count(const struct sim_delivery *d, size_t grant);
-bool sim_delivery_is_untracked(const struct sim_delivery *d, size_t grant);
 
 #endif

@@ -121,7 +121,6 @@ static struct balance balance_of(const struct sim *s,
                                  const struct paths *paths,
                                  uint64_t from,
                                  uint64_t to,
-                                 bool counts_old,
                                  enum decision decision)
 {
     struct balance b = {0};
@@ -132,11 +131,9 @@ static struct balance balance_of(const struct sim *s,
             continue;
         }
         b.serves_before |= uses_from;
-        if (counts_old || !p->is_old) {
-            b.serves_after |= uses_to;
-            b.gain += uses_to && !uses_from && p->host != to;
-            b.loss += uses_from && !uses_to && p->host != from;
-        }
+        b.serves_after |= uses_to;
+        b.gain += uses_to && !uses_from && p->host != to;
+        b.loss += uses_from && !uses_to && p->host != from;
     }
     return b;
 }
@@ -147,29 +144,18 @@ static bool helps(struct balance b)
 }
 
 /* A leader that no follower reaches may also hand over if that makes no difference. */
-static bool is_justified(const struct sim_node *from, uint64_t to, bool counts_old)
+static bool is_justified(const struct sim_node *from, uint64_t to)
 {
     const struct sim *s = from->sim;
     const struct sim_firewall *f = s->firewall;
     bool is_recent = sim_now(s) < f->changed_ns + EVIDENCE_NS;
-    struct balance now = balance_of(s, &f->now, from->id, to, counts_old, HANDS_OVER);
+    struct balance now = balance_of(s, &f->now, from->id, to, HANDS_OVER);
     struct balance before =
-        balance_of(s, is_recent ? &f->before : &f->now, from->id, to, counts_old, HANDS_OVER);
+        balance_of(s, is_recent ? &f->before : &f->now, from->id, to, HANDS_OVER);
     if (from->core->handover.reason == HANDOVER_UNREACHABLE) {
         return now.gain >= now.loss || before.gain >= before.loss;
     }
     return helps(now) || helps(before);
-}
-
-static bool has_only_old_followers(const struct sim_node *leader)
-{
-    const struct sim *s = leader->sim;
-    for (const struct sim_node *n = s->nodes + 1; n <= s->nodes + s->options.nodes; n++) {
-        if (n != leader && n->is_started && !n->is_old) {
-            return false;
-        }
-    }
-    return true;
 }
 
 static bool is_direct_successor(const struct sim_firewall *f)
@@ -185,9 +171,7 @@ void sim_firewall_check_transfer(struct sim_node *from, const struct sim_node *t
     if (f == NULL || (reason != HANDOVER_PROXIES && reason != HANDOVER_UNREACHABLE)) {
         return;
     }
-    if (!is_justified(from, to->id, true) &&
-        !(is_justified(from, to->id, false) && sim_excuse(s, SIM_EXCUSE_old_proxy)) &&
-        !(has_only_old_followers(from) && sim_excuse(s, SIM_EXCUSE_old_member))) {
+    if (!is_justified(from, to->id)) {
         sim_fail(s, "P37", "%s hands over to %s, which serves no more proxies", from->name,
                  to->name);
     }
@@ -198,8 +182,7 @@ void sim_firewall_check_transfer(struct sim_node *from, const struct sim_node *t
         sim_fail(s, "P37", "%s hands over within a minute of the transfer to it", from->name);
     }
     s->counters.transfers_for_proxies++;
-    /* An old member does not report its transfer over the Raft link. */
-    f->moved.successor = from->is_old ? 0 : to->id;
+    f->moved.successor = to->id;
     f->moved.leader = from->id;
     f->moved.term = f->term;
     f->moved.ns = sim_now(s);
@@ -216,39 +199,10 @@ static void check_progress(struct sim *s)
 {
     const struct sim_firewall *f = s->firewall;
     for (const struct sim_node *n = s->nodes + 1; n <= s->nodes + s->options.nodes; n++) {
-        if (!helps(balance_of(s, &f->now, f->leader, n->id, true, STAYS))) {
-            continue;
-        }
-        if (!helps(balance_of(s, &f->now, f->leader, n->id, false, STAYS))) {
-            sim_excuse(s, SIM_EXCUSE_old_proxy);
-        } else if (n->is_old) {
-            sim_excuse(s, SIM_EXCUSE_old_member);
-        } else {
+        if (helps(balance_of(s, &f->now, f->leader, n->id, STAYS))) {
             sim_miss(s, "P37", "n%" PRIu64 " still leads, although %s would serve more proxies",
                      f->leader, n->name);
         }
-    }
-}
-
-static bool has_old_member(const struct sim *s)
-{
-    for (const struct sim_node *n = s->nodes + 1; n <= s->nodes + s->options.nodes; n++) {
-        if (n->is_old) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A leader without a proxy, and without reports from its old followers, assumes a fault. */
-static void check_moving_leadership(struct sim *s)
-{
-    bool has_proxy = false;
-    for (const struct sim_proxy *p = s->proxies; p < s->proxies + s->options.proxies; p++) {
-        has_proxy |= p->engine != NULL;
-    }
-    if (has_proxy || !has_old_member(s) || !sim_excuse(s, SIM_EXCUSE_old_member)) {
-        sim_fail(s, "P37", "leadership keeps moving, although the firewall does not change");
     }
 }
 
@@ -256,8 +210,7 @@ static void check_admission(struct sim *s)
 {
     const struct sim_firewall *f = s->firewall;
     if (f->shortage_ns != 0 && s->is_short != f->is_short &&
-        sim_now(s) >= cb_max(f->shortage_ns, f->changed_ns) + SHORTAGE_NS - SLACK_NS &&
-        !(has_old_member(s) && sim_excuse(s, SIM_EXCUSE_old_member))) {
+        sim_now(s) >= cb_max(f->shortage_ns, f->changed_ns) + SHORTAGE_NS - SLACK_NS) {
         sim_fail(s, "D9", "puts are %s, although a quorum has %s disk space",
                  s->is_short ? "refused" : "accepted", s->is_short ? "enough" : "too little");
     }
@@ -335,11 +288,9 @@ static void place_proxies(struct sim *s)
 {
     uint64_t local = sim_one_in(s, 2) ? s->options.nodes : sim_between(s, 0, s->options.proxies);
     uint64_t first = sim_between(s, 0, s->options.nodes - 1);
-    bool has_old = sim_one_in(s, 4);
     for (struct sim_proxy *p = s->proxies; p < s->proxies + s->options.proxies; p++) {
         p->host = p->number < local ? (first + p->number) % s->options.nodes + 1 : 0;
-        p->is_old = has_old && sim_one_in(s, 2);
-        sim_trace(s, "%s is on host %u%s", p->name, host_of(p), p->is_old ? ", and old" : "");
+        sim_trace(s, "%s is on host %u", p->name, host_of(p));
     }
 }
 
@@ -540,9 +491,7 @@ static void on_poll(void *arg)
         end(s);
         return;
     } else if (leader != NULL && sim_now(s) >= f->event_ns + SETTLE_NS) {
-        check_moving_leadership(s);
-        end(s);
-        return;
+        sim_fail(s, "P37", "leadership keeps moving, although the firewall does not change");
     }
     sim_at(s, sim_now(s) + POLL_NS, on_poll, s);
 }

@@ -18,16 +18,14 @@ uint64_t sim_flood_deferred_max(const struct sim *s)
     return is_small ? SMALL_BACKLOG_BYTES : CB_RAFT_LOG_BYTES / 3;
 }
 
-/* Up to 0.8.0 a follower acknowledges at once, until it has reached a limit in bytes. */
 bool sim_flood_may_ack(void *core, const struct replica_ack *ack)
 {
     const struct core *c = core;
     const struct sim_node *n = c->env.data;
-    if (!n->is_old) {
+    if (!n->acks_at_once) {
         return core_pace_may_ack(core, ack);
     }
-    uint64_t limit = sim_is_grid(n->sim) ? c->memory.deferred : sim_flood_deferred_max(n->sim);
-    return ack->log_excess == 0 && replica_deferred_bytes(n->replica) <= limit;
+    return ack->log_excess == 0 && replica_deferred_bytes(n->replica) <= c->memory.deferred;
 }
 
 /* ---- starts with more unfinished tubes than a commit holds ---- */

@@ -1,4 +1,4 @@
-/* The situations of the grid. A row's name is MEMBERS/PRESENCE/SPEEDS/PAST/LOAD/EVENT/RELEASES.
+/* The situations of the grid. A row's name is MEMBERS/PRESENCE/SPEEDS/PAST/LOAD/EVENT.
  *
  * Owns:     nothing.
  * Threads:  one. */
@@ -14,7 +14,6 @@ enum grid_column {
     GRID_PAST,
     GRID_LOAD,
     GRID_EVENT,
-    GRID_RELEASES,
     GRID_COLUMNS
 };
 

@@ -34,21 +34,12 @@ static void each_socket(struct sim_proxy *p, void (*each)(struct sim_socket *k))
     }
 }
 
-static bool can_count_jobs(const struct sim *s)
-{
-    bool can_count = true;
-    for (uint32_t id = 1; id <= s->options.nodes; id++) {
-        can_count &= !sim_stream_has_first_revision(&s->nodes[id]);
-    }
-    return can_count;
-}
-
 static void check_job_is_held(struct sim_socket *k)
 {
     struct sim *s = k->sim;
     k->busy_ns = holds_job(k) || k->server->reserves.open != NULL ? sim_now(s) : k->busy_ns;
     uint64_t since_ns = cb_max(k->busy_ns, k->proxy->phase_ns);
-    if (can_count_jobs(s) && !k->server_closes && engine_client_has_job(k->server) &&
+    if (!k->server_closes && engine_client_has_job(k->server) &&
         sim_calm_exceeds(k->proxy, since_ns, SIM_CALM_STALL_MAX_NS + JOBS_CHECK_NS)) {
         sim_miss(s, "P35", "%s waits for connection %u, which has held no job since %" PRIu64 " ms",
                  k->proxy->name, k->number, since_ns / CB_NS_PER_MS);
@@ -180,9 +171,6 @@ static void save_all(struct sim_proxy *p, struct cb_buf *out)
     {
         const struct sim_socket *k = CB_CONTAINER(it, struct sim_socket, at_proxy);
         engine_client_save(k->server, CB_SPAN_NULL, out);
-        if (!session_may_request(k->server->engine->session, CB_OP_PUT_TRACKED)) {
-            k->delivery->untracked = k->delivery->written + k->server->replies.unwritten;
-        }
     }
 }
 

@@ -103,7 +103,7 @@ void sim_limits_applied(struct sim_node *n, struct cb_span bytes, const struct j
     static struct entry_decoder decoder;
     struct entry_header header;
     struct jsm_entry entry;
-    if (n->sim->options.has_small_limits && jsm_level(machine) >= JSM_LEVEL_RECEIPTS) {
+    if (n->sim->options.has_small_limits) {
         CB_ASSERT(entry_decode(&decoder, bytes, &header, &entry) == ENTRY_OK);
         check_work(n, &entry, machine);
         count_hits(n, machine);

@@ -175,17 +175,16 @@ void sim_operator_start(struct sim *s)
 void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, struct wire_to_node *m)
 {
     struct sim *s = n->sim;
-    if (from == NULL || !s->options.has_loads || !sim_is_safety(s) ||
-        core_level(n->core) < JSM_LEVEL_OPERATOR) {
+    if (from == NULL || !s->options.has_loads || !sim_is_safety(s)) {
         return;
     }
     for (uint32_t i = 0; i < m->n_requests; i++) {
         struct cb_command *q = &m->requests[i].command;
         /* For an unknown tube, at a small limit of tubes or at a namespace's cap, pause-tube gets
          * another reply. */
-        if (q->op == CB_OP_PAUSE_TUBE && core_level(n->core) >= JSM_LEVEL_ORDER &&
-            !s->options.has_small_limits && !cb_span_eq(q->tube, cb_span_str("no-such-tube")) &&
-            sim_one_in(s, 2) && memchr(q->tube.ptr, '/', q->tube.len) == NULL) {
+        if (q->op == CB_OP_PAUSE_TUBE && !s->options.has_small_limits &&
+            !cb_span_eq(q->tube, cb_span_str("no-such-tube")) && sim_one_in(s, 2) &&
+            memchr(q->tube.ptr, '/', q->tube.len) == NULL) {
             q->op = CB_OP_PAUSE_KEPT;
         }
         enum cb_op op = q->op == CB_OP_DELETE ? CB_OP_DELETE_IF
@@ -202,8 +201,7 @@ void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, stru
             q->pri = 0;
             q->state = (uint32_t[]){CB_STATE_READY, CB_STATE_DELAYED,
                                     CB_STATE_BURIED}[sim_between(s, 0, 2)];
-            if (op == CB_OP_DELETE_IF && core_level(n->core) >= JSM_LEVEL_DELETE_HERE &&
-                sim_one_in(s, 2)) {
+            if (op == CB_OP_DELETE_IF && sim_one_in(s, 2)) {
                 q->op = CB_OP_DELETE_HERE_IF;
             }
             s->counters.conditional_requests++;

@@ -88,7 +88,7 @@ static void encode_updates(struct sim *s, struct cb_buf *out)
         .values = {[CB_POLICY_UNIQUE] = {.is_set = true, .n = 1},
                    [CB_POLICY_ON_DUPLICATE] = {.is_set = true, .n = 1},
                    [CB_POLICY_RESEND_WINDOW] = {.is_set = true, .n = sim_between(s, 0, 2)}}};
-    if (sim_oracle_model(s->oracle)->level >= JSM_LEVEL_MOVE && sim_one_in(s, 2)) {
+    if (sim_one_in(s, 2)) {
         p.values[CB_POLICY_DEBOUNCE] =
             (struct cb_policy_value){.is_set = true, .n = sim_between(s, 1, 2)};
         /* A key then occurs in two groups, and its job gets a new id. */
@@ -143,15 +143,14 @@ static void fill_random(struct sim *s, struct call *c)
                                          .note = sim_one_in(s, 4) ? tubes[0] : CB_SPAN_NULL};
         return;
     }
-    if (!s->faults_are_over && s->options.keeps_much && m->level >= JSM_LEVEL_RECEIPTS) {
+    if (!s->faults_are_over && s->options.keeps_much) {
         encode_long_periods(&c->bytes);
-    } else if (!s->faults_are_over && m->level >= JSM_LEVEL_ORDER && sim_one_in(s, 4)) {
+    } else if (!s->faults_are_over && sim_one_in(s, 4)) {
         encode_updates(s, &c->bytes);
     } else if (!s->faults_are_over) {
         lockstep_policies(&s->rng, tubes, TUBES, (uint32_t)m->level, &c->bytes);
     }
-    if (!s->faults_are_over && has_groups(s) && m->level >= JSM_LEVEL_ALLOWANCE &&
-        !sim_one_in(s, 5)) {
+    if (!s->faults_are_over && has_groups(s) && !sim_one_in(s, 5)) {
         add_gates(s, &c->bytes);
     }
     c->command = (struct cb_command){
@@ -196,7 +195,7 @@ static bool fill_for_namespace(struct sim *s, struct call *c)
 {
     const struct model *m = sim_oracle_model(s->oracle);
     const struct cb_caps none = {.ns = cb_span_str(NAMESPACE)};
-    if (!has_namespace(s) || m->level < cb_op_specs[CB_OP_NAMESPACE_CAPS].level) {
+    if (!has_namespace(s)) {
         return false;
     }
     const struct model_tube *first = model_tube(m, tube_name(s, 1));

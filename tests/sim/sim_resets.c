@@ -361,8 +361,8 @@ static void take_copy(struct sim *s, unsigned who, uint64_t what)
 {
     struct sim_node *n = &s->nodes[who];
     struct member *m = &s->resets->members[who];
-    /* Before this level, members do not compare their histories. */
-    if (!n->is_started || jsm_level(core_machine(n->core)) < JSM_LEVEL_RECEIPTS ||
+    /* A copy from before the first leader has no history to compare. */
+    if (!n->is_started || core_level(n->core) == JSM_LEVEL_FIRST ||
         core_durable(n->core)->index != core_applied(n->core)->index) {
         sim_fault_mend_in(s, MILLIS(7), take_copy, who, what);
         return;

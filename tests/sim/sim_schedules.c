@@ -105,14 +105,12 @@ static void put_changes(struct sim *s, struct cb_buf *out)
                                        .body = cb_buf_span(&body)};
     lockstep_schedules(&s->rng, steady.tube, steady.body, out);
     cb_schedule_put(out, &steady);
-    if (sim_oracle_model(s->oracle)->level >= JSM_LEVEL_ORDER) {
-        cb_schedule_put(out, &(struct cb_schedule){.name = TIMELY,
-                                                   .tube = steady.tube,
-                                                   .every_s = TIMELY_PERIOD_S,
-                                                   .ttr = 5,
-                                                   .max_late_s = TIMELY_MAX_LATE_S,
-                                                   .body = steady.body});
-    }
+    cb_schedule_put(out, &(struct cb_schedule){.name = TIMELY,
+                                               .tube = steady.tube,
+                                               .every_s = TIMELY_PERIOD_S,
+                                               .ttr = 5,
+                                               .max_late_s = TIMELY_MAX_LATE_S,
+                                               .body = steady.body});
     cb_buf_fini(&body);
 }
 

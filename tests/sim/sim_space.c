@@ -66,20 +66,9 @@ void sim_space_applied(struct sim *s, bool is_short)
     s->is_short = is_short;
 }
 
-static bool is_full_of_old_idle_tubes(struct sim_node *n)
-{
-    struct jsm_memory state = jsm_read_memory(core_machine(n->core));
-    sim_limits_scale_memory(n, &state);
-    return n->sim->options.has_small_memory &&
-           !jsm_read_rule(core_machine(n->core), JSM_RULE_IDLE_TUBE_LIMIT) &&
-           budget_is_memory_low(state.idle_tubes.bytes, core_memory_budget(n->core)->jobs, true);
-}
-
 void sim_space_end(struct sim *s)
 {
-    if (s->is_short && sim_leader(s) != NULL && is_full_of_old_idle_tubes(sim_leader(s))) {
-        sim_excuse(s, SIM_EXCUSE_old_idle_tubes);
-    } else if (s->is_short) {
+    if (s->is_short) {
         sim_fail(s, "P18", "puts are still refused, though the queue is empty");
     }
     s->counters.full_clusters_drained += s->options.has_small_disks && s->counters.puts_refused > 0;

@@ -176,23 +176,6 @@ static void omit_request(struct sim_stream *st, struct wire_to_node *m)
     }
 }
 
-bool sim_stream_has_first_revision(const struct sim_node *n)
-{
-    return (n->sim->options.seed + n->id) % 8 == 0;
-}
-
-static void check_known(const struct sim_stream *st, const struct wire_to_node *m)
-{
-    bool is_known = !m->has_conns;
-    for (uint32_t i = 0; i < m->n_reads; i++) {
-        is_known = is_known && m->reads[i].kind != WIRE_READ_RESERVE &&
-                   m->reads[i].kind != WIRE_READ_HELD_JOBS;
-    }
-    if (sim_stream_has_first_revision(st->node) && !is_known) {
-        sim_fail(st->sim, "wire", "a proxy asks a node of the first release what it cannot know");
-    }
-}
-
 static void count_error_texts(struct sim *s, const struct wire_to_node *m)
 {
     for (uint32_t i = 0; i < m->n_requests; i++) {
@@ -209,7 +192,6 @@ static void up_message(struct sim_stream *st, struct cb_span bytes)
     if (wire_to_node_decode(&m, bytes) != WIRE_OK) {
         sim_fail(st->sim, "wire", "a proxy sent what is no message");
     }
-    check_known(st, &m);
     omit_request(st, &m);
     count_error_texts(st->sim, &m);
     sim_operator_rewrite(st->node, st->proxy, &m);
@@ -378,9 +360,7 @@ void sim_stream_down(struct sim_stream *st, const struct wire_to_proxy *m)
 {
     CB_ASSERT(sim_stream_node_can_send(st));
     struct wire_to_proxy sent = *m; /* its arrays are borrowed */
-    sent.attached.revision = sim_stream_has_first_revision(st->node) ? 0 : m->attached.revision;
-    if (m->has_attached && !sim_stream_has_first_revision(st->node) &&
-        replica_members_are_committed(st->node->replica)) {
+    if (m->has_attached && replica_members_are_committed(st->node->replica)) {
         sent.attached.members_index = replica_members_index(st->node->replica); /* as the service */
     }
     sim_reads_answered(st->node, &st->reads, m);
