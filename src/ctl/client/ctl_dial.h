@@ -2,8 +2,8 @@
  *
  * While a node has not replied, the next one is asked for its status after each CTL_DIAL_DELAY_NS.
  * The first member in the list that replies replaces the nodes before it, if its cluster has a
- * leader other than those, and accounts for each that is still silent. Speed alone thus never selects a
- * node of another cluster, and a distant leader is never passed.
+ * leader other than those, and accounts for each that is still silent. Speed alone thus never
+ * selects a node of another cluster, and a distant leader is never passed.
  *
  * Owns:     further connections during a call, and the addresses that were last found silent.
  * Threads:  one; calls block.
