@@ -7,14 +7,14 @@ the same check must find lost jobs. CBTEST_AIMS selects operations by name, such
 """
 
 import argparse
+import gzip
 import os
 import random
 import subprocess
 import time
 
-from cbtest import lab, releases, rpc
+from cbtest import lab, rpc, stored_releases
 from cbtest.cluster import Cluster
-from cbtest.history import History
 from cbtest.testing import check, equal, say, until
 from cbtest.tool import Tool
 
@@ -47,8 +47,12 @@ class Rig:
         vm.must("dpkg --install coolbeans*.deb; rm /etc/coolbeans/*.conf")
         vm.write("/etc/coolbeans/proxy.env", "PROXY_OPTIONS=--nodes 127.0.0.1:11301 -l 0.0.0.0\n")
 
+    def stop(self):
+        self.vm.must("systemctl stop coolbeans-proxy coolbeans-node 'stored-*'")
+
     def erase(self, file_system):
-        self.vm.must(f"""systemctl stop coolbeans-proxy coolbeans-node; rm -rf /var/lib/coolbeans-proxy/*
+        self.stop()
+        self.vm.must(f"""rm -rf /var/lib/coolbeans-proxy/*
             ! mountpoint -q {DATA} || umount {DATA}
             {MKFS[file_system]} /dev/vdc; mount /dev/vdc {DATA}""")
 
@@ -70,19 +74,18 @@ class Rig:
         """A light one, so that most flushes belong to the operation."""
         return traffic.Traffic(address, history, self.rng, producers=1, consumers=1, pace=0.2)
 
-    def wait_for(self, what, condition):
+    def wait_for(self, what, condition, node=NODE):
         def holds():
             try:
-                return condition(rpc.status(NODE))
+                return condition(rpc.status(node))
             except rpc.grpc.RpcError:
                 return False
         until(what, PATIENCE_S, holds, 0.1)
 
-    def source(self, history, programs=None):
+    def source(self, history):
         """Returns a cluster of one on the host, with the guest's name and jobs in every state."""
         c = Cluster(self.in_memory, "source", nodes=0)
         c.names, c.founders, c.grpc = [NAME], [NAME], {NAME: "127.0.0.1:11301"}
-        c.bins = dict.fromkeys((NAME, "p1"), programs or self.net.bin)
         c.start(NAME, "p1")
         traffic.wait_for_service(c.listen)
         with traffic.Traffic(c.listen, history, self.rng) as load:
@@ -146,27 +149,35 @@ def before_the_level_is_stored(results):
 
 
 def level_upgrade(rig, version):
-    history = History()
-    c = rig.source(history, releases.programs(rig.net, version))
-    c.stop_all()
-    archive = subprocess.run(["tar", "-cC", c.data[NAME], "."], stdout=subprocess.PIPE, check=True).stdout
-    rig.vm.must(f"tar -xC {DATA}; chown -R coolbeans: {DATA}", archive)
+    """All three members of the release's stored cluster run in the guest, and lose power together."""
+    folder = rig.in_memory.work / version
+    folder.mkdir(exist_ok=True)
+    case = Case(stored_releases.unpack(version, folder), stored=version)
+    archive = subprocess.run(["tar", "-cC", folder, *case.members], stdout=subprocess.PIPE, check=True).stdout
+    rig.vm.must(f"tar -xzC {DATA}", gzip.compress(archive, 1))
     level = int(Tool(rig.net).text("--version").rpartition("feature level ")[2].strip(")\n"))
+    ports = {name: address.rpartition(":")[2] for name, address in case.members.items()}
+    cluster = ",".join(f"{name}={address}" for name, address in case.members.items())
+    commands = {name: f"coolbeans-node --name {name} --data-dir {DATA}/{name} --cluster {cluster} "
+                      f"--listen 0.0.0.0:{port} --insecure {' '.join(SLOW)}" for name, port in ports.items()}
+    commands["proxy"] = f"coolbeans-proxy --nodes {','.join(case.members.values())} -l 0.0.0.0"
     with rig.record() as recording:
-        rig.start(c.grpc)
-        with rig.load(history) as load:
-            rig.wait_for("the new feature level", lambda status: status["level"] == level)
-            applied = rpc.status(NODE)["applied"]
-            rig.wait_for("the database with that level", lambda status: status["durable"] >= applied)
+        rig.vm.must("\n".join(f"systemd-run --collect --unit=stored-{name} {line}" for name, line in commands.items()))
+        traffic.wait_for_service(CLIENT_ADDRESS)
+        with rig.load(case.history) as load:
+            for node in (f"{guest.ADDRESS}:{port}" for port in ports.values()):
+                rig.wait_for("the new feature level", lambda status: status["level"] == level, node)
+                applied = rpc.status(node)["applied"]
+                rig.wait_for("the database with that level", lambda status: status["durable"] >= applied, node)
             load.wait_acked(5)
-    return recording, Case(c.grpc, history), before_the_level_is_stored
+    return recording, case, before_the_level_is_stored
 
 
-def upgrade_from_the_first_release(rig):
+def upgrade_from_0_1(rig):
     return level_upgrade(rig, "0.1.0")
 
 
-def upgrade_from_the_last_level(rig):
+def upgrade_from_0_4(rig):
     return level_upgrade(rig, "0.4.0")
 
 
@@ -202,12 +213,12 @@ def ignored_flushes(rig):
 
 
 # Each with a file that it creates, and then renames or deletes.
-AIMS = {compaction: b"db.compact", state_transfer: b"db.new", upgrade_from_the_first_release: None,
-        upgrade_from_the_last_level: None, restore: None, restore_to_a_directory: b"partial"}
+AIMS = {compaction: b"db.compact", state_transfer: b"db.new", upgrade_from_0_1: None, upgrade_from_0_4: None,
+        restore: None, restore_to_a_directory: b"partial"}
 
 
 def open_states(rig, pool, file_system, recording, case, most, name=None):
-    rig.vm.must("systemctl stop coolbeans-proxy coolbeans-node")  # they would only take processor time
+    rig.stop()  # the daemons would only take processor time
     checks = []
     for when, image in recording.crash_states(most, name):
         if len(checks) >= replay.AT_ONCE:
@@ -247,4 +258,4 @@ def crash_states(net):
 
 
 if __name__ == "__main__":
-    guest.main([crash_states], needs_releases=["0.1.0", "0.4.0"])
+    guest.main([crash_states])

@@ -14,11 +14,10 @@ import socket
 import subprocess
 import sys
 import time
-import zlib
 
-from cbtest import ROOT, lab, releases, testing
+from cbtest import ROOT, lab, testing
 from cbtest.cluster import Cluster
-from cbtest.testing import Failure, check, equal, say, until
+from cbtest.testing import Failure, check, say, until
 
 from disk import copy
 
@@ -27,6 +26,7 @@ ROOT_IMAGE = BUILT / "root.img"
 ADDRESS, SHELL_PORT = f"{lab.SUBNET}13", 2000  # as in test-shell.service
 CLIENT_ADDRESS = f"{ADDRESS}:11300"
 DEVICE = "host13"  # cbtest.lab deletes devices with such names after each test
+MEMORY_MIB = 2048
 PATIENCE_S = 900  # emulation is some twenty times slower than the host
 KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 quiet panic=-1 net.ifnames=0 apparmor=0"  # it has no profiles
 # The first three only save time. Without the others, the kernel takes a busy host for faulty hardware.
@@ -39,51 +39,33 @@ def packages():
     return sorted(BUILT.glob("*.deb"))
 
 
-def tool(name):
-    """Returns the path of a program that scripts/kubernetes-tools has installed or found."""
-    return shutil.which(name, path=f"{ROOT}/build/kubernetes/bin:{os.environ['PATH']}")
-
-
-def check_confinement(run, exec_command, memory_bytes, uid):
-    """Checks that a container's first process has this limit and uid, no capabilities, and a seccomp filter."""
-    show = 'cat /sys/fs/cgroup/memory.max; grep -E "^(Uid|CapEff|Seccomp):" /proc/1/status | cut -f 2'
-    equal(run(f"{exec_command} sh -ec '{show}'").split(), [str(memory_bytes), str(uid), "0" * 16, "2"], "the container")
-
-
 class Guest:
     """The `with` block boots the guest. After a failure, the end of its journal is printed with the other logs.
 
     files        appear in /srv, which is the working directory of all commands
     root         a disk.Disk for the root file system, in place of a plain copy of ROOT_IMAGE
     disks        more of them, which are /dev/vdc, /dev/vdd, ...
-    load_image   a script that loads the container image. That takes minutes, so the resulting root is cached
     """
 
     address = ADDRESS
 
-    def __init__(self, net, files, root=None, disks=(), memory_mib=2048, cpus=1, load_image=None):
+    def __init__(self, net, files, root=None, disks=()):
         self.launcher = Cluster(net, "guest", nodes=0, proxies=0)
-        self.disks, self.memory_mib, self.cpus = [root, *disks] if root else list(disks), memory_mib, cpus
+        self.disks = [root, *disks] if root else list(disks)
         folder, image = self.launcher.dir / "files", self.launcher.dir / "files.img"
         folder.mkdir()
         for path in files:
             shutil.copy(path, folder)
         lab.shell(f"mke2fs -q -t ext4 -O ^has_journal -d '{folder}' '{image}' 2G && rm -r '{folder}'",
                   f"ip tuntap add {DEVICE} mode tap", f"ip link set {DEVICE} master lan up")
-        self.root_image, self.load_image = self.launcher.dir / "root.img", load_image
-        self.loaded = load_image and BUILT / f"loaded-{zlib.crc32(load_image.encode()):08x}.img"
+        root_image = self.launcher.dir / "root.img"
         if not root:
-            copy(self.loaded if self.loaded and self.loaded.exists() else ROOT_IMAGE, self.root_image)
-        self.drives = [root.drive if root else f"file={self.root_image},cache=unsafe", f"file={image},readonly=on",
+            copy(ROOT_IMAGE, root_image)
+        self.drives = [root.drive if root else f"file={root_image},cache=unsafe", f"file={image},readonly=on",
                        *(disk.drive for disk in disks)]
 
     def __enter__(self):
         self.boot()
-        if self.loaded and not self.loaded.exists():
-            self.must(f"{self.load_image}\nsync")
-            copy(self.root_image, partial := self.loaded.with_suffix(".new"))
-            partial.rename(self.loaded)
-            say("the image is loaded")
         return self
 
     def __exit__(self, kind, *_):
@@ -95,7 +77,7 @@ class Guest:
         """Starts qemu, and waits until systemd has started every unit without a failure."""
         began = time.monotonic()
         self.launcher.spawn(
-            "qemu", "qemu-system-x86_64", "-accel", "tcg", "-cpu", "Nehalem", "-smp", self.cpus, "-m", self.memory_mib,
+            "qemu", "qemu-system-x86_64", "-accel", "tcg", "-cpu", "Nehalem", "-m", MEMORY_MIB,
             "-nodefaults", "-no-reboot", "-display", "none", "-serial", "stdio", "-device", "virtio-rng-pci",
             "-kernel", BUILT / "kernel", "-initrd", BUILT / "initrd", "-append", f"{KERNEL_OPTIONS} {FOR_EMULATION}",
             "-netdev", f"tap,id=lan,ifname={DEVICE},script=no,downscript=no",
@@ -141,19 +123,13 @@ class Guest:
         self.must(f"mkdir -p {os.path.dirname(path)}; cat >{path}", text.encode())
 
 
-def main(tests, needs_image=False, needs_releases=()):
+def main(tests):
     """Builds the inputs while the script still has the host's network, then runs the tests in namespaces."""
     if os.getpid() != 1:
         options = testing.parser(sys.modules["__main__"].__doc__).parse_args()
         options.bin = options.bin.resolve()
         if subprocess.run([*testing.NAMESPACES, "true"], check=False).returncode:
             testing.skip("cannot create namespaces")
-        if needs_image and not tool("kubelet") and not tool("micromamba"):
-            testing.skip("micromamba is missing; see scripts/kubernetes-tools --help")
-        for version in needs_releases:
-            releases.skip_without(version)
-            releases.programs(options, version)
-        prepare = [ROOT / "tests/guest/prepare.sh", options.bin.parent, *(["image"] if needs_image else [])]
-        if subprocess.run(prepare, check=False).returncode:
+        if subprocess.run([ROOT / "tests/guest/prepare.sh", options.bin.parent], check=False).returncode:
             sys.exit(1)
     lab.main(tests)

@@ -1,21 +1,16 @@
 #!/bin/bash
 # Builds what the tests of this folder need into build/guest, unless it is there and current. They run this themselves.
 #
-#   tests/guest/prepare.sh BUILD [image]
+#   tests/guest/prepare.sh BUILD
 #
-# BUILD is the finished build that the packages are made from. With `image`, it also builds the container image and
-# fetches the programs that Debian lacks.
+# BUILD is the finished build that the packages are made from.
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib.sh"
 . "$ROOT/tests/package/machine.sh"
 
-BUILD=$(realpath "${1:?usage: prepare.sh BUILD [image]}")
+BUILD=$(realpath "${1:?usage: prepare.sh BUILD}")
 OUT=$ROOT/build/guest
-SYSTEM=(systemd-sysv udev dbus kmod iproute2 procps socat e2fsprogs xfsprogs linux-image-cloud-amd64 tiny-initramfs
-    podman crun docker.io containernetworking-plugins iptables conntrack busybox-static)
-# The tests start these when they need them.
-ON_DEMAND=(docker.service docker.socket containerd.service podman.service podman.socket podman-restart.service
-    podman-auto-update.service podman-auto-update.timer)
+SYSTEM=(systemd-sysv udev dbus kmod iproute2 procps socat e2fsprogs xfsprogs linux-image-cloud-amd64 tiny-initramfs)
 # These would only take the emulated processor's time.
 UNUSED=(getty.target systemd-logind.service e2scrub_reap.service timers.target)
 
@@ -53,28 +48,21 @@ make_debian()
 make_root()
 {
     local tree=$OUT/tree version
-    rm -rf "$tree" "$OUT/root.img" "$OUT"/loaded-*
+    rm -rf "$tree" "$OUT/root.img"
     mkdir "$tree"
     tar -C "$tree" -xf "$OUT/debian.tar"
     version=$(ls "$tree/lib/modules")
     chroot "$tree" mktirfs -o /boot/initrd -m no -M no --include-modules=virtio_pci,virtio_blk "$version"
     cp "$tree/boot/vmlinuz-$version" "$OUT/kernel"
-    cp "$tree/boot/initrd" "$tree/bin/busybox" "$OUT/"
+    cp "$tree/boot/initrd" "$OUT/"
     echo guest >"$tree/etc/hostname"
     printf '127.0.0.1 localhost\n127.0.1.1 guest\n' >"$tree/etc/hosts"
     : >"$tree/etc/resolv.conf"
     cp "$ROOT/tests/guest/test-shell.service" "$tree/etc/systemd/system/"
     chroot "$tree" systemctl --quiet enable test-shell.service
-    chroot "$tree" systemctl --quiet disable "${ON_DEMAND[@]}"
     chroot "$tree" systemctl --quiet mask "${UNUSED[@]}"
     mke2fs -q -t ext4 -E lazy_itable_init=0,lazy_journal_init=0 -d "$tree" "$OUT/root.img" 8G
     rm -rf "$tree"
-}
-
-make_image()
-{
-    rm -f "$OUT"/loaded-* # the roots that guest.py has cached
-    SAVE_AS=$OUT/image.tar logged guest-image "$ROOT/tests/package/image.sh" "$ROOT/build/image"
 }
 
 [ "$(dpkg --print-architecture)" = amd64 ] || die 'the guest runs the packages of this host, which must be amd64'
@@ -84,7 +72,3 @@ cached packages "$(checksum "$BUILD"/bin/coolbeans* deploy)"
 mapfile -t PACKAGES < <(printf '%s\n' "${SYSTEM[@]}" && dependencies "$OUT"/*.deb)
 cached debian "${PACKAGES[*]}"
 cached root "${PACKAGES[*]} $(checksum tests/guest/prepare.sh tests/guest/test-shell.service)"
-if [ "${2-}" = image ]; then
-    "$ROOT/scripts/kubernetes-tools" --guest
-    cached image "$(checksum CMakeLists.txt LICENSE README.md cmake deploy docs proto scripts src tests/package/image.sh)"
-fi

@@ -4,6 +4,7 @@ The host's kernel recovers the file system. That takes a second, and a boot of t
 """
 
 import concurrent.futures
+import contextlib
 import ctypes
 import dataclasses
 import multiprocessing
@@ -12,9 +13,11 @@ import random
 import shutil
 import traceback
 
-from cbtest import lab
+from cbtest import lab, stored_releases
+from cbtest.beanstalk import Refused
 from cbtest.cluster import Cluster
 from cbtest.history import History
+from cbtest.load import TUBES
 from cbtest.testing import CLONE_NEWNET, check
 
 import traffic
@@ -32,6 +35,7 @@ class Case:
     members: dict                       # {name: address}
     history: History = dataclasses.field(default_factory=History)
     other: pathlib.Path | None = None   # the data directory of the one other member that survives; it has its name
+    stored: str = ""                    # the release whose stored cluster is on the disk, with all its members
     restore: tuple = ()                 # the arguments of an interrupted `coolbeans restore`, to run it again
     finished: float = 0                 # when that command reported success
 
@@ -73,18 +77,29 @@ def open_state(options, image, file_system, case):
     return result
 
 
+def _delete_other_jobs(client):
+    """Leaves only the jobs of the load, because its drain waits for an empty queue."""
+    for tube in set(client.list_tubes()) - set(TUBES):
+        client.use(tube)
+        for state in "buried", "delayed", "ready":
+            with contextlib.suppress(Refused):
+                while True:
+                    client.delete(client.peek_state(state)[0])
+
+
 def _open_directory(options, data, case):
     files = {str(path.relative_to(data)) for pattern in ("*", "*/*") for path in data.glob(pattern)}
     with Cluster(options, "state", *NODE_OPTIONS, nodes=0, start=False) as c:
         c.names, c.founders, c.grpc = list(case.members), list(case.members), dict(case.members)
-        c.data[NAME] = data
+        c.data.update({name: data / name for name in case.members} if case.stored else {NAME: data})
+        on_the_disk = list(c.data)
         if "--as" in case.restore:
             # It refuses a directory that it has completed. The jobs show whether that was right.
             c.tool("restore", *case.restore, "--data-dir", data, code=(0, 1))
         if case.other:
             shutil.copytree(case.other, c.dir / case.other.name)
             c.start(case.other.name)
-        c.start(NAME, "p1")
+        c.start(*on_the_disk, "p1")
         if c.leader() != NAME:  # the clients must see the crashed member's state
             c.wait_caught_up(NAME)
             c.tool("transfer-leader", NAME, "--force", c.via_nodes)
@@ -92,5 +107,9 @@ def _open_directory(options, data, case):
         jobs = c.counter(NAME, "jobs")
         if case.restore and "--as" not in case.restore:
             c.tool("restore", *case.restore, c.via_nodes)
+        if case.stored:
+            with c.client() as client:
+                stored_releases.check_jobs(client, case.stored)
+                _delete_other_jobs(client)
         found = traffic.violations(c.listen, case.history, random.Random(str(data)), DRAIN_S)
-        return Result(found, files, jobs, bool(c.lines(NAME, "cluster.level")))
+        return Result(found, files, jobs, any(c.lines(name, "cluster.level") for name in on_the_disk))

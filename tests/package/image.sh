@@ -4,8 +4,7 @@
 #   tests/package/image.sh WORK [BASE.tar]
 #
 # BASE.tar is a Debian 13 root that stands in for debian:13-slim; mmdebstrap makes one if it is not given. The image
-# stays in WORK/store, and is built again only if its sources have changed. With SAVE_AS=FILE, the image is not tested but
-# written to FILE, for `docker load`.
+# stays in WORK/store, and is built again only if its sources have changed.
 set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
@@ -47,21 +46,12 @@ build()
         -f "$ROOT/deploy/container/Dockerfile" -t coolbeans "$ROOT"
 }
 
-# The guests' tests and the release check share one image, and may ask for it at the same time.
-exec 9>"$WORK/lock"
-flock 9
 sources="$BASE $(cd "$ROOT" && find CMakeLists.txt LICENSE README.md cmake deploy docs proto scripts src tests/package/image.sh \
     -name __pycache__ -prune -o -type f -print0 | sort -z | xargs -0 cksum | cksum)"
 if [ "$(cat "$WORK/sources" 2>/dev/null)" != "$sources" ] || ! store inspect --type image coolbeans >/dev/null; then
     rm -f "$WORK/sources"
-    build 9>&-
+    build
     echo "$sources" >"$WORK/sources"
-fi
-if [ -n "${SAVE_AS-}" ]; then
-    rm -f "$SAVE_AS.new"
-    store push --quiet coolbeans "docker-archive:$SAVE_AS.new:coolbeans:latest"
-    mv "$SAVE_AS.new" "$SAVE_AS"
-    exit 0
 fi
 store images
 store inspect --type image coolbeans >"$WORK/image.json"
