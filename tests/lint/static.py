@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 """Runs clang-tidy, shellcheck, flake8 and `php -l` on the files created after release 0.2.0, the static analyzer on
 those in src/, mypy on those in scripts/, and phpcs on the Laravel package. Older files are exempt, also if
-they have moved.
+they have moved. A C file is checked again only if it, or a header that it names, has changed since the last release.
 
-usage: static.py BUILD_DIR [FILE...] | --self-test
+usage: static.py BUILD_DIR [--all | FILE...] | --self-test
 """
 
 import concurrent.futures
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -47,6 +48,21 @@ def git(*arguments):
 def new_files():
     added = git("diff", "--find-renames=35%", "-l0", "--diff-filter=A", "--name-only", RELEASE)
     return [name for name in added + git("ls-files", "--others", "--exclude-standard") if "/corpus/" not in name]
+
+
+def without_released_c(names):
+    """Leaves out the C files that clang-tidy has checked for the last release, because they take most of the time."""
+    same = set(git("ls-files")) - set(git("diff", "--name-only", releases.TABLE[releases.LAST].commit))
+    if not {".clang-tidy", "cmake/options.cmake"} <= same:
+        return names
+    changed = {pathlib.Path(name).name for name in git("ls-files", "--cached", "--others", "--exclude-standard")
+               if name not in same}
+
+    def is_released(name):
+        headers = re.findall(r'^#include "(?:.*/)?(.*)"', (ROOT / name).read_text(), re.M)
+        return name in same and changed.isdisjoint(headers)
+
+    return [name for name in names if not (name.endswith(".c") and is_released(name))]
 
 
 def command_for(root, name, build, headers):
@@ -124,7 +140,7 @@ def main():
     if len(sys.argv) < 2:
         return __doc__
     try:
-        names = sys.argv[2:] or new_files()
+        names = new_files() if sys.argv[2:] == ["--all"] else sys.argv[2:] or without_released_c(new_files())
     except subprocess.CalledProcessError:
         print(f"skipped: the history of this clone does not contain {RELEASE}")
         return SKIPPED
