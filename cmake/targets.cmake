@@ -16,14 +16,37 @@ function(cb_program name)
   target_link_libraries(${name} PRIVATE ${A_LINK} ${A_PRIVATE} cb_warnings)
 endfunction()
 
+# Sets VARIABLE to the labels of the parts of the hunt that list this long test in tests/hunt.txt, or else to release.
+function(cb_labels_of_long_test variable name)
+  set(labels "")
+  foreach(row IN LISTS CB_HUNT_ROWS)
+    separate_arguments(patterns UNIX_COMMAND "${row}")
+    list(POP_FRONT patterns part)
+    list(TRANSFORM patterns REPLACE "\\*" ".*")
+    list(JOIN patterns "|" pattern)
+    if(name MATCHES "^(${pattern})$")
+      list(APPEND labels hunt-${part})
+    endif()
+  endforeach()
+  if(NOT labels)
+    set(labels release)
+  endif()
+  set(${variable} ${labels} PARENT_SCOPE)
+endfunction()
+
 # cb_add_test(NAME LABEL TIMEOUT COMMAND...) registers a test, which can exit with 77 to be skipped.
 # Only `ctest -C long` sees a test with the label long, so no other command line starts one by accident.
 function(cb_add_test name label timeout)
   if(label STREQUAL "long")
     set(only CONFIGURATIONS long)
+    cb_labels_of_long_test(more ${name})
+    list(APPEND label ${more})
   endif()
   add_test(NAME ${name} ${only} COMMAND ${ARGN})
-  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
+  set_tests_properties(${name} PROPERTIES LABELS "${label}" TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
+  if("release" IN_LIST label)
+    set_tests_properties(${name} PROPERTIES ENVIRONMENT_MODIFICATION SEED=set:1)
+  endif()
 endfunction()
 
 # Linking hundreds of tests is a large part of a build. Gold needs half the time, and a build id would add a fifth.
@@ -71,13 +94,4 @@ function(cb_fuzz name)
     add_custom_target(fuzzers)
   endif()
   add_dependencies(fuzzers ${name})
-endfunction()
-
-# Checks that the seeded test `name` finds each planted fault in the folder `mutants` beside it.
-# One preset is enough, because each fault is compiled again.
-function(cb_test_mutants name)
-  if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT CB_SANITIZE AND CMAKE_GENERATOR STREQUAL "Ninja")
-    cb_add_test(${name}_mutants long 600 ${CB_PYTHON} ${CMAKE_SOURCE_DIR}/tests/unit/mutants.py
-      ${CMAKE_BINARY_DIR} ${name} ${CMAKE_CURRENT_SOURCE_DIR}/mutants)
-  endif()
 endfunction()

@@ -68,19 +68,24 @@ logged()
     return "$status"
 }
 
+# configure PRESET [-DNAME=VALUE...]: the first half of `build`, for a script that lists the tests to choose its targets.
+configure()
+{
+    require_setup
+    logged "$1-configure" env -C "$ROOT" flock "build/$1.lock" cmake --preset "$@"
+}
+
 # build PRESET [-DNAME=VALUE...] [TARGET...]: configures build/PRESET, and builds the targets, or else those of the preset.
 # The folder's lock lets scripts run at the same time.
 build()
 {
-    local preset=$1 word options=() targets=()
-    local cmake=(env -C "$ROOT" flock "build/$preset.lock" cmake)
+    local word options=() targets=()
     for word in "${@:2}"; do
         case $word in
         -D*) options+=("$word") ;;
         *) targets+=("$word") ;;
         esac
     done
-    require_setup
-    logged "$preset-configure" "${cmake[@]}" --preset "$preset" "${options[@]}" || return
-    logged "$preset-build" "${cmake[@]}" --build --preset "$preset" ${targets[0]:+--target} "${targets[@]}"
+    configure "$1" "${options[@]}" &&
+        logged "$1-build" env -C "$ROOT" flock "build/$1.lock" cmake --build --preset "$1" ${targets[0]:+--target} "${targets[@]}"
 }

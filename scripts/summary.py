@@ -73,7 +73,6 @@ CONDITIONS = {
     "if-no-netns-or-libraries": lambda: not has_netns() or not has_client_libraries(),
     "if-no-netns-or-helm": lambda: not has_netns() or not has_kubernetes_tool("helm"),
     "if-no-netns-or-apiserver": lambda: not has_netns() or not has_kubernetes_tool("kube-apiserver"),
-    "if-no-netns-or-kubelet": lambda: not has_netns() or not any(map(has_kubernetes_tool, ("kubelet", "micromamba"))),
     "if-no-greenstalk": lambda: not os.environ.get("CBTEST_GREENSTALK"),
     "if-no-go-example": lambda: not os.environ.get("CBTEST_GO_EXAMPLE"),
     "if-not-root": lambda: os.geteuid() != 0,
@@ -147,7 +146,10 @@ def summarise(skips_text, folder, missing):
         print(f"failed: {name} ({run})")
     for run, name in cases["skipped"]:
         print(f"skipped: {name} ({run})")
-    wrong = check_skips(skips_text, cases, known_tests(folder), missing) if any(cases.values()) else ["no test ran"]
+    known = known_tests(folder)
+    wrong = [] if any(cases.values()) else ["no test ran"]
+    if known and not wrong:  # otherwise ctest has not run
+        wrong = check_skips(skips_text, cases, known, missing)
     for line in wrong:
         print(f"skips: {line}")
     print(", ".join(f"{len(cases[kind])} {kind}" for kind in ("passed", "failed", "skipped")), flush=True)

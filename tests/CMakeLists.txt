@@ -13,6 +13,10 @@ list(TRANSFORM cb_release_rows STRIP)
 list(TRANSFORM cb_release_rows REPLACE "[ \t].*" "" OUTPUT_VARIABLE CB_RELEASES)
 list(GET CB_RELEASES -1 CB_LAST_RELEASE)
 
+# For cb_add_test.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS hunt.txt)
+file(STRINGS hunt.txt CB_HUNT_ROWS REGEX "^[a-z]")
+
 # What the others link comes first.
 set(cb_test_folders support history)
 file(GLOB_RECURSE cb_unit_lists CONFIGURE_DEPENDS RELATIVE ${CB_TESTS_DIR}

@@ -1,16 +1,30 @@
 # This workflow has been checked with actionlint, but has not run on GitHub yet.
 name: CI
-on: [push, pull_request]
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: "17 3 * * 0" # the hunt
+  workflow_dispatch: # the release check
 permissions:
   contents: read
 jobs:
-  ci:
+  check:
+    name: ${{ matrix.command }}
+    strategy:
+      fail-fast: false
+      matrix:
+        command: >-
+          ${{ fromJSON(github.event_name == 'workflow_dispatch' && '["scripts/release"]' ||
+          github.event_name == 'schedule' &&
+          '["scripts/hunt seeds", "scripts/hunt chaos", "scripts/hunt faults", "scripts/hunt fuzz", "scripts/hunt sanitizers"]' ||
+          '[".ci/run"]') }}
     runs-on: ubuntu-24.04
     # Ubuntu 24.04 lacks Clang 22. The tests create network namespaces and mounts, so they need privileges.
     container:
       image: debian:12
       options: --privileged --init
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v7
@@ -20,4 +34,4 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: git config --global --add safe.directory "$PWD" && .ci/run
+      - run: git config --global --add safe.directory "$PWD" && ${{ matrix.command }}

@@ -25,11 +25,18 @@ set_target_properties(chaos_tmpfile PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_
 target_compile_options(chaos_tmpfile PRIVATE -U_FORTIFY_SOURCE) # it would define open itself
 target_link_libraries(chaos_tmpfile PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
 
-# Each run has a fixed seed, so that a failure comes from the change; scripts/hunt takes fresh ones. It needs root.
+# It needs root. The seed is fixed, so that a failure comes from the change. Only the hunt's runs take a fresh one.
 function(cb_chaos name label timeout)
-  cb_add_test(chaos_${name} ${label} ${timeout} ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --seed 7 ${ARGN}
+  if(NOT name MATCHES "_long$")
+    set(seed --seed 7)
+  endif()
+  cb_add_test(chaos_${name} ${label} ${timeout} ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${seed} ${ARGN}
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} --work ${CMAKE_BINARY_DIR}/chaos-runs)
-  set_tests_properties(chaos_${name} PROPERTIES RUN_SERIAL ON)
+endfunction()
+
+# cb_chaos_mutant(NAME ARGUMENT...): that run must find mutants/NAME.patch.
+function(cb_chaos_mutant name)
+  cb_add_test(chaos_mutant_${name} long 600 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/mutants.py ${CMAKE_BINARY_DIR} ${name} ${ARGN})
 endfunction()
 
 cb_add_test(chaos_lossfs chaos 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_lossfs.py
@@ -46,23 +53,47 @@ cb_chaos(power_failures chaos 120 power-failures --count 3 --rate 1200)
 cb_chaos(proxies chaos 120 mixed --faults proxy-kill,proxy-restart,proxy-delay --seconds 6 --rate 1200)
 cb_chaos(mixed chaos 180 mixed --seconds 25 --rate 1200)
 
-cb_chaos(leader_kills long 120 leader-kills --count 5 --rate 1200)
-cb_chaos(planned_restarts long 120 planned-restarts --count 4 --rate 1200)
-cb_chaos(client_libraries long 120 client-libraries --count 1)
-cb_chaos(proxy_fence long 120
+# With those, these have every kind of fault and every checker.
+cb_chaos(leader_kills long 180 leader-kills --count 3 --rate 600)
+cb_chaos(planned_restarts long 180 planned-restarts --count 3 --rate 600)
+cb_chaos(leader_pauses long 180 leader-pauses --count 1 --rate 600)
+cb_chaos(leader_partitions long 180 leader-partitions --count 2 --rate 600)
+cb_chaos(client_libraries long 180 client-libraries --count 1 --rate 600)
+cb_chaos(same_view long 180 same-view --count 2 --rate 600)
+cb_chaos(proxy_fence long 180
   proxy-pauses --faults proxy-cut,proxy-pause,proxy-pause --count 3 --session-timeout 4 --rate 1200)
-cb_chaos(disks long 120 disks --faults disk-full,kill --seconds 15 --rate 1200)
-cb_chaos(clocks long 120 clocks --seconds 15 --rate 600)
-cb_chaos(quiet long 120 quiet --seconds 10)
+cb_chaos(delays long 180 delays --faults delay,loss,slow,kill-all --count 4 --rate 600)
+cb_chaos(splits long 180 splits --count 1 --rate 600)
+cb_chaos(resets long 180 resets --count 3 --rate 600)
+cb_chaos(clocks long 180 clocks --seconds 15 --rate 600)
+cb_chaos(clock_leads long 180 clock-leads --count 2 --rate 600)
+cb_chaos(quiet long 180 quiet --seconds 10)
+cb_chaos(disks long 180 disks --faults disk-full,kill --seconds 15 --rate 1200)
+cb_chaos(io_errors long 180 delays --faults io-error --count 2 --rate 600)
+cb_chaos(full_disks long 180 full-disks --count 1 --rate 600)
 # With this seed, a backup, a compaction, a DNS outage, a kill and two stalled disks overlap.
 cb_chaos(resources long 180 resources --seconds 16 --seed 2095 --rate 600)
+# These stop once each of their faults has run.
+foreach(experiment stalls small-disks damage damage-running)
+  string(REPLACE - _ name ${experiment})
+  cb_chaos(${name} long 600 ${experiment} --seconds 1 --rate 600)
+endforeach()
+cb_chaos(two_releases long 600 two-releases --seconds 60 --rate 300)
+
+cb_chaos_mutant(abandoned-job-deleted proxy-kills --count 2 --rate 600)
+cb_chaos_mutant(dedup-off resets --count 3 --rate 600)
+cb_chaos_mutant(deleted-job-returns leader-kills --count 1 --rate 600)
+
 cb_chaos(stalls_long long 900 stalls)
 cb_chaos(small_disks_long long 1800 small-disks)
 cb_chaos(resources_long long 900 resources)
-cb_chaos(two_releases long 1800 two-releases --rate 300)
-set_tests_properties(chaos_two_releases PROPERTIES FIXTURES_REQUIRED ${CB_LAST_RELEASE})
+cb_chaos(two_releases_long long 1800 two-releases --rate 300)
+set_tests_properties(chaos_two_releases chaos_two_releases_long PROPERTIES FIXTURES_REQUIRED ${CB_LAST_RELEASE})
 
-# These have no goal for a latency or a fence, so other tests may run beside them. The full rate needs more than a core.
-set_tests_properties(chaos_client_libraries chaos_disks chaos_clocks chaos_resources chaos_two_releases
-  PROPERTIES RUN_SERIAL OFF PROCESSORS 2)
-set_tests_properties(chaos_stalls_long chaos_small_disks_long chaos_resources_long PROPERTIES RUN_SERIAL OFF PROCESSORS 3)
+# The others mostly wait.
+set_tests_properties(chaos_disks chaos_small_disks chaos_two_releases chaos_stalls_long chaos_small_disks_long
+  chaos_resources_long chaos_two_releases_long PROPERTIES PROCESSORS 2)
+set_tests_properties(chaos_small_disks chaos_two_releases PROPERTIES COST 100) # a slow test must not start last
+
+# These judge times, or allow no election, so no other test may run beside them.
+set_tests_properties(chaos_power_failures chaos_proxies chaos_mixed chaos_proxy_fence chaos_quiet PROPERTIES RUN_SERIAL ON)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The chaos rig: real daemons in network namespaces under faults, and checkers of what their clients saw.
 
-usage: run.py [EXPERIMENT...] --bin DIR [OPTIONS]      run.py --list      run.py --ledger-sum
+usage: run.py [EXPERIMENT...] --bin DIR [OPTIONS]      run.py --list
 
     run.py leader-kills --count 200
     run.py mixed --seconds 300 --seed 7       the same seed has the same schedule
@@ -21,7 +21,7 @@ import traceback
 from cbtest import releases
 from cbtest.lab import end_others
 from cbtest.testing import Failure, isolate, need, say
-from rig import ledger, libraries
+from rig import libraries
 from rig.experiments import EXPERIMENTS, run
 from rig.faults import FAULTS
 from rig.shell import Failed
@@ -44,11 +44,9 @@ def parse():
     p.add_argument("--session-timeout", type=int, default=30, metavar="SECONDS",
                    help="of the nodes; the longest faults of proxies go by it (default: 30)")
     p.add_argument("--json", type=pathlib.Path, help="the results as JSON go there too")
-    p.add_argument("--ledger", action="store_true", help="adds the runs to the ledger")
     p.add_argument("--keep", action="store_true", help="keep the histories and logs")
     p.add_argument("--list", action="store_true")
     p.add_argument("--missing-libraries", action="store_true", help="names the client libraries that are not here")
-    p.add_argument("--ledger-sum", action="store_true")
     options = p.parse_args()
     for names, known in ((options.experiments, EXPERIMENTS), (options.faults or [], FAULTS)):
         for name in set(names) - set(known):
@@ -72,8 +70,6 @@ def run_one(name, options):
     finally:
         options.keep = keep
         end_others()  # also of a rig that was only partly built
-    if options.ledger:
-        ledger.add(result)
     return not result["problems"], result
 
 
@@ -99,9 +95,6 @@ def main():
         return 0
     if options.missing_libraries:
         print(*libraries.missing())
-        return 0
-    if options.ledger_sum:
-        ledger.tell_sum()
         return 0
     why_not = cannot_run(options)
     if why_not:

@@ -63,8 +63,7 @@ function(cb_lint_pure library)
 endfunction()
 
 cb_lint(registered ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/registered.py ${CMAKE_BINARY_DIR})
-cb_lint(release_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/release_test.py)
-set_tests_properties(lint_release_self PROPERTIES TIMEOUT 300) # it starts hundreds of processes
+cb_lint(long_tests ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/long_tests.py ${CMAKE_BINARY_DIR})
 add_test(NAME lint_summary_self COMMAND ${CB_PYTHON} ${CMAKE_SOURCE_DIR}/scripts/summary.py --self-test)
 set_tests_properties(lint_summary_self PROPERTIES LABELS lint TIMEOUT 60)
 cb_lint(purity_self ${CMAKE_CURRENT_SOURCE_DIR}/purity.sh --self-test ${CMAKE_C_COMPILER})

@@ -28,7 +28,7 @@ from cbtest.beanstalk import connect
 from cbtest.dashboard import Visitor
 from cbtest.testing import check, equal, say, until
 
-sys.path.append(str((ROOT / "tests/system/jobs/browser.py").parent))  # scripts/release finds inputs by their paths
+sys.path.append(str(ROOT / "tests/system/jobs"))
 from browser import Browser  # noqa: E402
 
 SOURCES = ROOT / "deploy/container"

@@ -15,7 +15,6 @@ from rig.faults import FAULTS
 from rig.faults.base import ProxyFault
 from rig.faults.clock import environment as clock_environment
 from rig.faults.damage import NODE_WORDS, STOPPED
-from rig.ledger import state
 from rig.libraries import Libraries
 from rig.load import Load
 from rig.two_releases import TwoReleases
@@ -287,7 +286,7 @@ def finish(name, e, options, rig, load, libraries, faults, term, samples):
         libraries.join(load.history)
     rig.check_alive()
     disagreements, compared = job_history.judge(rig, e.seconds) if e.has_history else ([], {})
-    notes = {"experiment": name, "seed": options.seed, **state(), "rate": options.rate, "elections": elections,
+    notes = {"experiment": name, "seed": options.seed, "rate": options.rate, "elections": elections,
              "found": damage.counts(faults), "job_history": compared,
              "ends": [end for d in rig.daemons() for end in d.ends],
              "bad_ends": rig.stop(),

@@ -120,7 +120,7 @@ def goals_of(result, goals):
 
 
 def tell(result, goals, say):
-    say(f"seed {result['seed']}, commit {result['commit']}: {result['experiment']}, {result['seconds']:.0f} s")
+    say(f"seed {result['seed']}: {result['experiment']}, {result['seconds']:.0f} s")
     print(f"  {result['acked']} puts acknowledged, {result['puts_per_s']:.0f} a second, {result['deleted']} deleted; put "
           f"p50 {result['put_p50'] * 1e3:.2f} ms, p99 {result['put_p99'] * 1e3:.1f} ms, longest {result['put_max']:.3f} s")
     print(f"  lost {result['lost']}, duplicated {result['duplicated']}, error replies {result['errors']}, closed by the "

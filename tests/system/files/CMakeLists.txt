@@ -5,3 +5,4 @@ target_link_libraries(file_faults PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
 
 cb_system_test(unreadable e2e)
 cb_system_test(sweep long TIMEOUT 1800)
+set_tests_properties(files_sweep PROPERTIES COST 100) # a slow test must not start last

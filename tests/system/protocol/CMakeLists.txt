@@ -9,3 +9,4 @@ cb_system_test(laravel e2e)
 cb_system_test(laravel_long long SCRIPT laravel.py TIMEOUT 900 ARGS --long)
 cb_system_test(python long SCRIPT other_languages.py ARGS python)
 cb_system_test(go long SCRIPT other_languages.py ARGS go)
+set_tests_properties(protocol_laravel_long PROPERTIES COST 100) # a slow test must not start last

@@ -44,7 +44,7 @@ def configured(label, text, table):
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(content)
         shutil.copytree(ROOT / "tests/support/cbtest", root / "tests/support/cbtest")
-        for name in "tests/run", "tests/CMakeLists.txt", "tests/system/CMakeLists.txt":
+        for name in "tests/run", "tests/hunt.txt", "tests/CMakeLists.txt", "tests/system/CMakeLists.txt":
             shutil.copy(ROOT / name, root / name)
         done = subprocess.run(["cmake", "-G", "Ninja", "-S", root, "-B", root / "build",
                                f"-DCB_PYTHON3={sys.executable}"], capture_output=True, check=False)
@@ -78,8 +78,10 @@ class Registration(unittest.TestCase):
             "f_s_long": ("long", ["c"], []),
             "f_s_old": ("long", ["d"], ["1.0.0", "1.1.0"])})
 
-    def test_a_long_script_is_one_test(self):
-        self.assertEqual(registered("long", self.MIXED), {"f_s": ("long", [], ["1.0.0", "1.1.0"])})
+    def test_a_long_script_is_one_test_without_its_earlier_releases(self):
+        self.assertEqual(registered("long", self.MIXED), {
+            "f_s": ("long", ["--without=d"], ["1.1.0"]),
+            "f_s_old": ("long", ["d"], ["1.0.0", "1.1.0"])})
 
     def test_a_new_row_moves_a_fixed_version_out_of_ci(self):
         fixed, last = script(a='@releases.needs("1.1.0")'), script(a="@releases.needs(releases.LAST)")

@@ -4,7 +4,7 @@
  * connection at any byte.
  *
  * The checks use the world's own record of what happened, not the slot's state or the job's
- * counters. mutants/ has a planted fault for each rule. */
+ * counters. */
 #include "common/base/cb_math.h"
 #include "support/seed.h"
 #include "unit/ctl/cmd/work/world.h"
