@@ -9,7 +9,6 @@ It compiles only the patched files, and links them with the objects of the finis
 import json
 import pathlib
 import re
-import shlex
 import shutil
 import subprocess
 import sys
@@ -17,19 +16,12 @@ import tempfile
 
 from cbtest import ROOT, testing
 
+sys.path.insert(0, str(ROOT / "tests/sim"))
+from mutants import build_command  # noqa: E402
+
 HERE = pathlib.Path(__file__).resolve().parent
 LOST_OR_DOUBLED = {"P1", "P2", "P4"}
 RUNS = 5  # a seed fixes the faults, but not what they meet
-
-
-def run_again(commands, word, build, *more):
-    """Runs the build command that has this word, with `more` in place of its source and its outputs."""
-    words = next(words for words in map(shlex.split, commands) if word in words)
-    words = [word for before, word in zip(["", *words], words)
-             if word not in (":", "&&", "-MD") and not {before, word} & {"-o", "-c", "-MT", "-MF"}
-             and "--dependency-file" not in word]
-    first = next(i for i, word in enumerate(words) if word.startswith("-"))  # a launcher may precede the compiler
-    subprocess.run([*words[:first], *more, *words[first:], "-w", "-fno-lto"], cwd=build, check=True)
 
 
 def build_mutant(patch, build, work):
@@ -41,11 +33,13 @@ def build_mutant(patch, build, work):
         shutil.copy(ROOT / name, work / name)
     subprocess.run(["patch", "-p1", "--force", "--silent", "-i", patch], cwd=work, check=True)
     for name in names:
-        run_again(commands, str(ROOT / name), build, "-c", work / name, "-o", work / f"{name}.o")
+        subprocess.run([*build_command(commands, str(ROOT / name)), "-w", "-c", work / name, "-o", work / f"{name}.o"],
+                       cwd=build, check=True)
     (work / "bin").mkdir()
+    linker, *arguments = build_command(commands, "bin/coolbeans-node")
     # The linker takes no object from a library for symbols that it has already.
-    run_again(commands, "bin/coolbeans-node", build, *(work / f"{name}.o" for name in names), "-o",
-              work / "bin/coolbeans-node")
+    subprocess.run([linker, *(work / f"{name}.o" for name in names), *arguments, "-o", work / "bin/coolbeans-node"],
+                   cwd=build, check=True)
     for name in "chaos", "tests", "bin/coolbeans", "bin/coolbeans-proxy":
         (work / name).symlink_to(build / name)
 
