@@ -31,6 +31,8 @@ PATIENCE_S = 900  # emulation is some twenty times slower than the host
 KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 quiet panic=-1 net.ifnames=0 apparmor=0"  # it has no profiles
 # The first three only save time. Without the others, the kernel takes a busy host for faulty hardware.
 FOR_EMULATION = "mitigations=off norandmaps cryptomgr.notests nowatchdog no_timer_check tsc=reliable"
+# On a busy host a unit can need more than systemd's default of 90 s, and the guest would then stop booting.
+FOR_EMULATION += f" systemd.default_timeout_start_sec={PATIENCE_S}"
 END = "end-of-script"
 BOOTED = "systemctl is-system-running --wait || { systemctl --failed; exit 1; }"
 

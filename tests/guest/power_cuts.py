@@ -38,7 +38,7 @@ def cut_after_the_installation(vm):
 def move_the_data_to_xfs(vm):
     vm.must(f"""systemctl stop coolbeans-node
         mount /dev/vdc /mnt; cp -a {DATA}/. /mnt; umount /mnt; find {DATA} -mindepth 1 -delete
-        echo '/dev/vdc {DATA} xfs defaults 0 0' >>/etc/fstab
+        echo '/dev/vdc {DATA} xfs x-systemd.device-timeout={guest.PATIENCE_S} 0 0' >>/etc/fstab
         systemctl daemon-reload; mount {DATA}; sync
         systemctl start coolbeans-node""")
 
