@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The commands of the guides for applications, and of the reference behind them, work as written."""
-# runs: docs/applications/workers.md
+# runs: docs/applications/workers.md#run-an-example #put-a-job:1,2 #run-the-jobs
 # runs: docs/applications/work.md#run-a-command-for-each-job
 # runs: docs/applications/retries.md
 # runs: docs/applications/failover.md

@@ -3,7 +3,6 @@
 
 import fcntl
 import os
-import pathlib
 import select
 import signal
 
@@ -11,7 +10,6 @@ from cbtest import testing
 from cbtest.cluster import Cluster
 from cbtest.testing import ROOT, check, equal, until
 
-MODULES = pathlib.Path(__file__).resolve().parent / "clients/node/node_modules"
 EXAMPLES = ROOT / "docs/examples"
 
 
@@ -80,7 +78,7 @@ def ruby(options):
 
 
 def node(options):
-    check_example(options, "node", EXAMPLES / "jobs.js", NODE_PATH=MODULES)
+    check_example(options, "node", EXAMPLES / "jobs.mjs")
 
 
 if __name__ == "__main__":
