@@ -8,6 +8,9 @@ cb_system_test(reference e2e)
 cb_system_test(json_keys e2e)
 cb_system_test(developers e2e)
 cb_system_test(quick_start e2e)
+cb_system_test(node_server e2e)
+cb_system_test(staging e2e)
+cb_system_test(outbox long)
 cb_system_test(built_site long)
 
 # cb_manual_on_hosts(NAME HOST...) runs NAME.py on hosts that have their own systemd.
