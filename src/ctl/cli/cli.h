@@ -25,6 +25,7 @@ enum cli_exit {
     CLI_USAGE = 2,
     CLI_UNAVAILABLE = 3, /* health checks: there is no leader, or an error was found */
     CLI_UNKNOWN = 4,     /* the change may or may not take effect */
+    CLI_TOO_OLD = 5,     /* upgrade-plan: the cluster cannot be upgraded one host at a time */
 };
 
 /* What a command connects to. Any of these gives it --nodes, --proxy and --dir. */

@@ -32,59 +32,15 @@ static int match(const char *name, char **words)
     return strcmp(name, words[0]) == 0;
 }
 
-/* Returns the first option that the word spells or abbreviates, or NULL. */
-static const struct cb_option *find_option(const struct cli_spec *spec, const char *word)
-{
-    for (const struct cb_option *o = spec->rows; o < spec->rows + spec->options.count; o++) {
-        if (word[1] == '-' ? strncmp(o->long_name, word + 2, strcspn(word + 2, "=")) == 0
-                           : word[1] == o->short_name) {
-            return o;
-        }
-    }
-    return NULL;
-}
-
-/* `move` is a command, and also the older name of `member move`. It keeps that meaning unless an
- * option that `older` lacks, a job's id or a bare request for help rules it out. Each move of jobs
- * needs such an option. */
-static bool suits_alias(const struct cli_command *older, char **words)
-{
-    struct cli_spec spec;
-    cli_spec_init(&spec, NULL, older);
-    bool has_address = false, has_id = false, is_bare = true, takes_options = true;
-    for (const char *word; (word = *++words) != NULL;) {
-        const struct cb_option *o = NULL;
-        if (!takes_options || word[0] != '-' || word[1] == '\0') {
-            has_address |= strchr(word, '=') != NULL;
-            has_id |= word[strspn(word, "0123456789")] == '\0';
-        } else if (strcmp(word, "--") == 0) {
-            takes_options = false;
-        } else if ((o = find_option(&spec, word)) == NULL) {
-            return false;
-        } else if (o->arg != NULL && word[word[1] == '-' ? strcspn(word, "=") : 2] == '\0') {
-            words += words[1] != NULL; /* its argument */
-        }
-        is_bare &= o != NULL && o->kind == CB_OPTION_HELP;
-    }
-    return has_address || !(has_id || is_bare);
-}
-
 static const struct cli_command *find(const struct cli_entry *table, char **words, int *n_words)
 {
-    const struct cli_command *named = NULL, *aliased = NULL;
     for (; table->command != NULL; table++) {
-        if (match(table->command->name, words) > 0) {
-            named = table->command;
-        } else if (match(table->command->alias, words) > 0) {
-            aliased = table->command;
+        *n_words = MAX(match(table->command->name, words), match(table->command->alias, words));
+        if (*n_words > 0) {
+            break;
         }
     }
-    if (aliased != NULL && (named == NULL || suits_alias(aliased, words))) {
-        *n_words = match(aliased->alias, words);
-        return aliased;
-    }
-    *n_words = named != NULL ? match(named->name, words) : 0;
-    return named;
+    return table->command;
 }
 
 static void print_row(const struct cli_command *c, FILE *out)

@@ -120,6 +120,12 @@ void ctl_text_escape_lines(struct cb_buf *out, struct cb_span bytes)
     }
 }
 
+size_t ctl_text_bom_len(struct cb_span text)
+{
+    const struct cb_span mark = cb_span_str("\xef\xbb\xbf");
+    return text.len >= mark.len && memcmp(text.ptr, mark.ptr, mark.len) == 0 ? mark.len : 0;
+}
+
 struct cb_span ctl_text_take_line(struct cb_span *rest)
 {
     const uint8_t *end = rest->len > 0 ? memchr(rest->ptr, '\n', rest->len) : NULL;

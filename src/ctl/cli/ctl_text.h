@@ -21,6 +21,8 @@ void ctl_text_escape_lines(struct cb_buf *out, struct cb_span bytes);
 /* The same as ctl_text_escape, but backslashes stay single and tabs become spaces: class names and
  * paths are hard to read and to search otherwise. */
 bool ctl_text_escape_prose(struct cb_buf *out, struct cb_span line, size_t width);
+/* Returns the length of the UTF-8 byte order mark that begins `text`, or 0. */
+size_t ctl_text_bom_len(struct cb_span text);
 /* Takes the first line off `rest`, and returns it without its end. */
 struct cb_span ctl_text_take_line(struct cb_span *rest);
 #define CTL_TEXT_TRACEBACK "Traceback (most recent call last):"

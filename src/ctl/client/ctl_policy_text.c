@@ -16,7 +16,6 @@
 #define JSON_PREFIX "json:"
 #define DIGITS "0123456789"
 #define BLANKS " \t"
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define SHOWN_MAX 60 /* characters of a wrong word in a message */
 
 struct unit {
@@ -382,8 +381,7 @@ bool ctl_policy_parse_file(const char *name,
     if (text.len > 0) {
         memcpy(copy, text.ptr, text.len);
     }
-    size_t at =
-        strncmp(copy, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0;
+    size_t at = ctl_text_bom_len(text);
     bool ok = true;
     for (size_t line = 1; ok && at < text.len; line++) {
         size_t end = at + strcspn(copy + at, "\r\n");

@@ -26,13 +26,11 @@ static enum ctl_server request_cluster(struct beanstalk *p, const char *ns, uint
         return CTL_SERVER_FAILED;
     }
     if (beanstalk_said(p, "UNKNOWN_COMMAND")) {
-        cb_buf_printf(
-            p->error,
-            ns != NULL
-                ? "the server at %s is a plain beanstalkd, or a proxy older than 0.5.0"
-                : "the server at %s is a plain beanstalkd, a namespace's listener, or a proxy "
-                  "older than 0.2.0",
-            p->address);
+        cb_buf_printf(p->error,
+                      ns != NULL
+                          ? "the server at %s is a plain beanstalkd, which has no namespaces"
+                          : "the server at %s is a plain beanstalkd, or a namespace's listener",
+                      p->address);
         return ns != NULL ? CTL_SERVER_FAILED : CTL_SERVER_BEANSTALKD;
     }
     beanstalk_stat(p, "namespace", of_listener, sizeof(of_listener));

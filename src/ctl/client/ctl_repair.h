@@ -13,7 +13,7 @@
     "sudo on a host where 'coolbeans install' has run"
 
 /* Returns the subject of advice about `m`, or about the cluster if `m` is NULL. A member that is
- * down, or older than 0.4.0, is assumed to be installed like the others. The result borrows from
+ * down is assumed to be installed like the others. The result borrows from
  * `s`. */
 struct cb_advice ctl_repair_subject(const struct ctl_status *s, const struct ctl_member *m);
 

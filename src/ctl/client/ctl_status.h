@@ -4,7 +4,7 @@
  * Threads:  one; calls block.
  * Errors:   a node that does not answer in time is a member that is not alive.
  *
- * The leader evaluates each member's health (node/health). For 0.1.0, older.h does. */
+ * The leader evaluates each member's health (node/health). */
 #ifndef CB_CTL_CLIENT_CTL_STATUS_H
 #define CB_CTL_CLIENT_CTL_STATUS_H
 
@@ -43,7 +43,7 @@ struct ctl_member {
     uint64_t commit;
     uint64_t applied;
     char version[32];
-    uint32_t level;     /* what it writes; 0: it is of the first release, and does not tell */
+    uint32_t level;     /* what it writes; 0: unknown */
     uint32_t level_max; /* what its program understands; the same */
     bool free_known;
     uint64_t free;    /* bytes on the disk of its data directory, while that is known */
@@ -146,6 +146,8 @@ void ctl_status_advise_upgrade(const struct ctl_status *s,
                                const char *what,
                                uint32_t level,
                                struct cb_buf *out);
+/* Appends the error for a cluster below CB_VERSION_LOWEST_LEVEL, with both ways to upgrade it. */
+void ctl_status_explain_old_cluster(uint32_t level, struct cb_buf *out);
 /* Returns the Raft role, or "down", "loading" or "tls-error" for a member that is not alive. */
 const char *ctl_status_role(const struct ctl_member *m);
 /* Returns why the member is unhealthy, or "" if no reason is known. */

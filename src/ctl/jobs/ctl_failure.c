@@ -39,7 +39,6 @@ uint32_t ctl_failure_body_bytes(const struct wire_tube_row *tube)
 
 struct cb_span ctl_failure_owner(const struct wire_job_row *job, const char *listed_tube)
 {
-    /* The state decides, because a leader of 0.3.0 sends no condition. */
     if (job->origin.len > 0 && (job->state == CB_STATE_READY || job->state == CB_STATE_BURIED)) {
         return job->origin;
     }

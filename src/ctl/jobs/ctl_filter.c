@@ -72,7 +72,6 @@ static bool is_within(struct ctl_period p, uint64_t at_ms)
 enum ctl_time_match
 ctl_filter_match_times(const struct ctl_filter *f, const struct wire_job_row *job, uint64_t now_ms)
 {
-    /* An older leader ignores `age_below_ms`. */
     if ((f->age_below_ms != 0 && job->age_ms >= f->age_below_ms) ||
         !is_within(f->put, cb_excess(now_ms, job->age_ms))) {
         return CTL_TIME_DIFFERS;
@@ -93,7 +92,7 @@ static uint64_t last_due_age_ms(const struct wire_job_row *job)
     if (was_released && job->cause_ago_ms != 0 && job->origin.len == 0) {
         return cb_excess(job->age_ms, job->cause_ago_ms) + delay_ms;
     }
-    return job->due_age_ms != 0 ? job->due_age_ms : delay_ms; /* 0.2.0 sends none */
+    return job->due_age_ms != 0 ? job->due_age_ms : delay_ms;
 }
 
 bool ctl_filter_is_recent(const struct ctl_filter *f,

@@ -128,7 +128,7 @@ static bool find_coverage(struct ctl_history *h, const struct wire_history_page 
             applied_ms = pages[i].applied_ms;
             c->kept_ms = pages[i].kept_ms;
         }
-        c->exists |= !m->has_no_history;
+        c->exists = true;
         c->is_readable |= is_readable(h, i);
     }
     c->since_ms = wall_ms();

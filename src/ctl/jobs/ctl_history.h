@@ -21,7 +21,7 @@ void ctl_history_close(struct ctl_history *h);
 
 /* What the last answer covers. */
 struct ctl_coverage {
-    bool exists;       /* false: the cluster's release has no history, or it is a beanstalkd */
+    bool exists;       /* false: no member was asked, as for a beanstalkd */
     bool is_readable;  /* on some member */
     bool is_recording; /* on some member that is up to date */
     uint64_t since_ms; /* from when no step is missing; the present, unless it is recording */

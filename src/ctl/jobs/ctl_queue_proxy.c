@@ -101,8 +101,8 @@ static bool move(struct beanstalk *p, const struct jobs_move *m, struct seen_job
     }
     if (beanstalk_said(p, "INTERNAL_ERROR") || beanstalk_said(p, "UNKNOWN_COMMAND")) {
         return CB_FAIL(p->error,
-                       "cannot move job %" PRIu64 ": it is on a beanstalkd, or the proxy or a "
-                       "member runs a release before 0.9.0; see 'coolbeans upgrade-plan'",
+                       "cannot move job %" PRIu64 ": it is on a beanstalkd, or the cluster's "
+                       "feature level is too low; see 'coolbeans upgrade-plan'",
                        j->id);
     }
     return take_reply(p, "MOVED", j);

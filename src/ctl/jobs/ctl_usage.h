@@ -17,8 +17,7 @@
     "the cluster is too full for a new namespace (OUT_OF_MEMORY); 'coolbeans status' names the "   \
     "cause"
 
-/* Replaces `*out` by the rows of all namespaces, or of `only` unless that is NULL. A leader of
- * 0.4.0 or earlier has none. */
+/* Replaces `*out` by the rows of all namespaces, or of `only` unless that is NULL. */
 CB_MUST_USE bool
 ctl_usage_read(struct ctl_leader *l, const char *only, struct wire_namespace_page *out);
 /* The same as {"namespaces":[{"name":N,"jobs":N,...}],"omitted":N}. A missing cap is null, and so

@@ -53,10 +53,8 @@ static void take_reply(struct history_member *m, struct wire_history_page *page)
 {
     if (!ctl_rpc_wait(&m->rpc)) {
         m->may_be_slow = m->rpc.code == RPC_UNAVAILABLE;
-        m->has_no_history = m->rpc.code == RPC_UNIMPLEMENTED;
-        fail(m, m->has_no_history                      ? "its release has no history"
-                : m->rpc.code == RPC_DEADLINE_EXCEEDED ? "it has not answered within --timeout"
-                                                       : m->rpc.message);
+        fail(m, m->rpc.code == RPC_DEADLINE_EXCEEDED ? "it has not answered within --timeout"
+                                                     : m->rpc.message);
     } else if (wire_history_page_decode(page, cb_buf_span(&m->rpc.reply)) != WIRE_OK) {
         wire_history_page_fini(page);
         fail(m, "its answer is invalid");

@@ -16,7 +16,6 @@ struct history_members {
         char name[CB_ADDRESS_MAX];
         char failure[CB_WAITS_TEXT_MAX + 1]; /* empty: it can be asked */
         bool may_be_slow;                    /* so another search may reach it */
-        bool has_no_history;                 /* in its release */
         struct ctl_rpc rpc;
     } v[CB_CLUSTER_NODES_MAX];
     unsigned n;

@@ -26,7 +26,7 @@ jobs_move_set_priority(struct jobs_move *m, const char *text, struct cb_buf *err
 /* Returns the time that is left until then. */
 uint64_t jobs_move_left_ns(const struct jobs_move *m);
 
-/* Checks the feature level and sets `cluster_ns`. Does nothing the second time. */
+/* Sets `cluster_ns`. Does nothing the second time. */
 CB_MUST_USE bool jobs_move_prepare(struct jobs_move *m, struct ctl_queue *q);
 /* Adds the new values to a JOB_MOVE, after jobs_move_prepare. */
 void jobs_move_fill(const struct jobs_move *m, struct cb_command *command);

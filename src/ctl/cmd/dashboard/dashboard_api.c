@@ -111,8 +111,8 @@ static json_t *get_namespaces(struct ctl_queue *q, const struct dashboard_args *
 
 /* ---- changing ---- */
 
-/* Reads the job, and fails unless it is as the page showed it. A redrive counts as a kick. Callers
- * written for earlier releases send no fingerprint. */
+/* Reads the job, and fails unless it is as the page showed it. A redrive counts as a kick. The
+ * fingerprint is optional. */
 static bool read_unchanged(struct ctl_queue *q, const struct dashboard_args *a, struct ctl_job *job)
 {
     bool is_exact = a->fingerprint != 0;
@@ -270,7 +270,6 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
            ctl_text_read_seconds(arg(r, "time", "0"), &a->seconds, error) &&
            ctl_text_read_number(arg(r, "id", "0"), "a job's id", &a->id, error) &&
            ctl_text_read_number(arg(r, "from", "0"), "a number", &a->from, error) &&
-           ctl_text_read_number(arg(r, "below_id", "0"), "a job's id", &a->below_id, error) &&
            ctl_text_read_number(arg(r, "kicks", "0"), "a number", &a->kicks, error) &&
            ctl_text_read_number(arg(r, "reserves", "0"), "a number", &a->reserves, error) &&
            ctl_text_read_number(arg(r, "fingerprint", "0"), "a number", &a->fingerprint, error) &&

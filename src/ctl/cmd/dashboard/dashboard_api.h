@@ -31,7 +31,7 @@ struct dashboard_args {
     const char *grep, *group, *schedule;
     bool is_search; /* `grep` also matches as --where does */
     uint32_t state, condition, order, sort, seconds;
-    uint64_t id, from, list, below_id, kicks, reserves, fingerprint;
+    uint64_t id, from, list, kicks, reserves, fingerprint;
     struct ctl_period period; /* of a job's last failure, or of its end */
     uint64_t kind;            /* of failed jobs, as dashboard_get_failures gives it; 0: any */
     uint64_t expected;        /* the schedule's manual runs, as the page saw them */

@@ -12,8 +12,6 @@
 #include "ctl/pki/files.h"
 #include "ctl/pki/settings.h"
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
-
 static char *(*hash_password)(const char *password, const char *setting, void *data, int size);
 
 /* The tarball can neither bundle Debian's libcrypt, which needs a newer glibc than it supports, nor
@@ -101,10 +99,8 @@ scan(const char *path, const char *name, struct dashboard_account *out, struct c
 {
     struct cb_buf file = CB_BUF_NULL;
     struct cb_span text = files_read(path, &file, error) ? cb_buf_span(&file) : CB_SPAN_NULL;
-    struct cb_span mark = cb_span_str(BYTE_ORDER_MARK);
-    if (text.len >= mark.len && memcmp(text.ptr, mark.ptr, mark.len) == 0) {
-        text = cb_span(text.ptr + mark.len, text.len - mark.len);
-    }
+    size_t skipped = ctl_text_bom_len(text);
+    text = skipped > 0 ? cb_span(text.ptr + skipped, text.len - skipped) : text;
     bool is_found = false;
     *out = (struct dashboard_account){"", ""};
     for (unsigned number = 1; text.len > 0; number++) {

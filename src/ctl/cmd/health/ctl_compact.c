@@ -59,10 +59,7 @@ static const char *compact_member(struct compaction *c, uint64_t timeout_ns)
     uint64_t compactions = ctl_status_value(m, "compactions");
     c->bytes_before = ctl_status_value(m, "store_file_bytes");
     memcpy(request.name, m->name, sizeof(request.name));
-    enum rpc_code code = ctl_change_send(m->name, m->dialed, &request, &c->reply);
-    if (code == RPC_INVALID_ARGUMENT || code == RPC_UNIMPLEMENTED) {
-        return "its release cannot compact; upgrade it";
-    }
+    ctl_change_send(m->name, m->dialed, &request, &c->reply);
     if (c->reply.result != WIRE_CHANGE_DONE) {
         return c->reply.text[0] != '\0' ? c->reply.text : "it is starting or stopping";
     }

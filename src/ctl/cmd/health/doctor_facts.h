@@ -21,7 +21,7 @@
 struct doctor_member {
     const char *unresolved; /* why its host name has no address here; NULL: it has one */
     uint64_t log_writes, log_write_mean_us;
-    uint64_t log_write_recent_us; /* of 0.5.0 and older: the mean since its start */
+    uint64_t log_write_recent_us;
     uint64_t descriptors, descriptors_limit;
     uint64_t memory_bytes, memory_limit_bytes;
     uint64_t body_cache;
@@ -30,10 +30,10 @@ struct doctor_member {
     uint64_t files_deleted;
     uint64_t replaced_bytes;
     uint64_t remembered_puts;
-    uint64_t remembered_puts_limit; /* 0: a release up to 0.3.0, which has CB_RESENDS_MAX */
+    uint64_t remembered_puts_limit;
     uint64_t watches, watches_limit, idle_tubes, idle_tubes_limit;
     uint64_t clients_refused, namespaces_refused;
-    bool has_limits; /* releases up to 0.2.0 do not report the next two */
+    bool has_limits; /* it has reported the next two */
     uint64_t configured_max_jobs, configured_max_bytes;
 };
 

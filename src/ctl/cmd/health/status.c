@@ -11,8 +11,7 @@ struct status_options {
 
 static void print_largest_namespace(const struct ctl_status *s)
 {
-    const struct ctl_member *leader = ctl_status_leader(s);
-    if (leader == NULL || (!leader->puts_refused && ctl_status_problem(s)[0] == '\0')) {
+    if (ctl_status_problem(s)[0] == '\0') {
         return;
     }
     const struct ctl_largest largest = ctl_usage_largest(s);

@@ -87,6 +87,10 @@ static enum cli_exit run_move(struct cli *cli)
     const struct move_options *o = cli->options;
     struct run *r = cli_own(cli, sizeof(*r), run_fini);
     char **rest = cli->operands;
+    if (*rest != NULL && strchr(*rest, '=') != NULL) { /* no tube's name has one */
+        return cli_usage(cli, "expected job ids, or one tube; to change a member's address, run "
+                              "'coolbeans member move NAME=HOST:PORT'");
+    }
     bool has_ids =
         !selection_is_narrow(&o->selection) && o->tube == NULL && selection_looks_like_id(*rest);
     const char *tube = o->tube;

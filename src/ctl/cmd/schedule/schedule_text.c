@@ -15,7 +15,6 @@
 #define DEFAULT_TTR_INTERVALS 10
 #define DEFAULT_TTR_MIN_S 60
 #define DEFAULT_TTR_MAX_S CB_DAY_S
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 const struct cb_option schedule_flags[] = {
     {CLI_OPTION(schedule_options, cron, "cron", STRING, "EXPRESSION"),
@@ -251,9 +250,7 @@ bool schedule_text_parse_file(const char *path,
         cb_buf_printf(error, "%s: save the file as UTF-8 text; write other bytes as $'\\xHH'",
                       path);
     }
-    if (strncmp(w.rest, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0) {
-        w.rest += strlen(BYTE_ORDER_MARK);
-    }
+    w.rest += ctl_text_bom_len(cb_span_str(w.rest));
     file->rows = cb_calloc(CB_SCHEDULES_MAX, sizeof(*file->rows));
     while (ok && *w.rest != '\0') {
         struct cb_buf why = CB_BUF_NULL;

@@ -53,7 +53,7 @@ static void expect(struct work_link *l, enum work_action request, enum work_link
 
 static void write_step(struct work_link *l)
 {
-    /* beanstalkd and older proxies would keep each error text as a job. Only they accept the
+    /* beanstalkd would keep each error text as a job. A proxy refuses the
      * probe's body. */
     static const char *const commands[] = {[WORK_STEP_CLUSTER] = "coolbeans-cluster",
                                            [WORK_STEP_NAMESPACE] = "coolbeans-namespace",

@@ -32,7 +32,8 @@ static struct node {
     uint64_t cluster, leader;
     const char *members; /* a digit for each id */
     uint64_t trip_ms, busy_ms;
-    bool is_unhealthy;
+    uint64_t raises_ms; /* until this time, its feature level is too low */
+    bool is_unhealthy, is_old;
     unsigned connections, changes;
 } nodes[NODES + 1]; /* by id */
 
@@ -113,7 +114,8 @@ static void write_status(const struct node *n, struct cb_buf *out)
 {
     uint64_t id = (uint64_t)(n - nodes);
     struct wire_status s = {.id = id, .cluster = n->cluster, .leader = n->leader, .term = 1};
-    s.level = CB_VERSION_FEATURE_LEVEL;
+    s.level = now_ms < n->raises_ms ? CB_VERSION_LOWEST_LEVEL - 1 : CB_VERSION_LOWEST_LEVEL;
+    s.level_max = n->is_old ? s.level : CB_VERSION_FEATURE_LEVEL;
     s.serving = s.is_judged = n->leader == id;
     for (const char *digit = n->members; *digit != '\0'; digit++) {
         uint64_t member = (uint64_t)(*digit - '0');
@@ -218,10 +220,12 @@ static unsigned dial(void)
     return at + 1;
 }
 
-/* Calls the leader through the first `n` addresses, and returns the time in ms. */
+/* Calls the leader through the first `n` addresses, and returns the time in ms. The feature level
+ * is known, as it is after a command has resolved its cluster. */
 static uint64_t call(const char *path, unsigned n, const char *named)
 {
-    struct ctl_targets t = {.n = n, .leader = named, .timeout_ns = 10 * CB_NS_PER_S};
+    struct ctl_targets t = {
+        .n = n, .leader = named, .timeout_ns = 10 * CB_NS_PER_S, .skips_level_check = true};
     struct cb_buf error = CB_BUF_NULL;
     struct cb_span reply;
     begin_command();
@@ -294,6 +298,56 @@ static void a_distant_cluster_is_not_slower(void **state)
     }
 }
 
+/* Calls the leader without knowing its feature level. Returns how many of `n` calls succeed. */
+static unsigned call_unchecked(const char *path, unsigned n)
+{
+    struct ctl_targets t = {.n = NODES, .timeout_ns = 10 * CB_NS_PER_S};
+    struct cb_buf error = CB_BUF_NULL;
+    struct cb_span reply;
+    unsigned done = 0;
+    begin_command();
+    memcpy(t.v, addresses, sizeof(addresses));
+    struct ctl_leader *l = ctl_leader_open(&t, &error);
+    for (unsigned i = 0; i < n; i++) {
+        done += ctl_leader_call(l, path, CB_SPAN_NULL, &reply);
+    }
+    assert_true(done == n || (ctl_leader_has_refused(l) && cb_buf_len(&error) > 0));
+    ctl_leader_close(l);
+    cb_buf_fini(&error);
+    return done;
+}
+
+static void a_cluster_below_the_lowest_level_gets_lists_but_no_change(CB_UNUSED void **state)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        unsigned leader = 1 + i / 2;
+        make_cluster(leader, 1);
+        for (unsigned id = 1; id <= NODES; id++) {
+            nodes[id].raises_ms = UINT64_MAX;
+            nodes[id].is_old = i % 2 == 0;
+        }
+        assert_int_equal(call_unchecked(WIRE_JOBS_LIST_TUBES, 1), 1);
+        assert_int_equal(call_unchecked(WIRE_ADMIN_APPLY, 2), 0);
+        assert_int_equal(nodes[1].changes + nodes[2].changes, 0);
+    }
+}
+
+static void a_change_waits_for_a_leader_that_raises_the_level(CB_UNUSED void **state)
+{
+    make_cluster(2, 1);
+    nodes[1].raises_ms = UINT64_MAX; /* this follower lags behind */
+    nodes[2].raises_ms = now_ms + 4000;
+    assert_int_equal(call_unchecked(WIRE_ADMIN_APPLY, 1), 1);
+    assert_true(now_ms >= nodes[2].raises_ms);
+}
+
+static void the_level_is_checked_once(CB_UNUSED void **state)
+{
+    make_cluster(1, 40);
+    assert_int_equal(call_unchecked(WIRE_ADMIN_APPLY, 5), 5);
+    assert_int_equal(now_ms - began_ms, (3 + 5) * 40);
+}
+
 static void a_distant_leader_is_not_passed_for_a_near_follower(void **state)
 {
     (void)state;
@@ -318,10 +372,14 @@ static void a_slower_node_of_another_cluster_is_not_passed(void **state)
 {
     (void)state;
     make_cluster(3, 1);
-    nodes[3].members = "1345";
+    nodes[3].members = "13";
     silence(1);
     nodes[2] = (struct node){.cluster = THEIRS, .leader = 2, .members = "2", .trip_ms = 200};
     assert_int_equal(dial(), 1);
+    /* A cluster that lists most of the addresses is the one that the user means. */
+    begin_command();
+    nodes[3].members = "1345";
+    assert_int_equal(dial(), 3);
 }
 
 static void an_empty_node_decides_nothing(void **state)
@@ -413,6 +471,9 @@ int main(void)
         cmocka_unit_test(a_change_continues_if_the_named_leader_has_frozen),
         cmocka_unit_test(a_near_cluster_gets_one_connection),
         cmocka_unit_test(a_distant_cluster_is_not_slower),
+        cmocka_unit_test(a_cluster_below_the_lowest_level_gets_lists_but_no_change),
+        cmocka_unit_test(a_change_waits_for_a_leader_that_raises_the_level),
+        cmocka_unit_test(the_level_is_checked_once),
         cmocka_unit_test(a_distant_leader_is_not_passed_for_a_near_follower),
         cmocka_unit_test(a_faster_node_of_another_cluster_is_not_chosen),
         cmocka_unit_test(a_slower_node_of_another_cluster_is_not_passed),

@@ -5,11 +5,10 @@
 
 #include <cmocka.h>
 
-#include "common/version/cb_version.h"
 #include "ctl/client/ctl_policy_advice.h"
 #include "ctl/client/ctl_policy_text.h"
 
-typedef void (*advise_fn)(struct cb_buf *, const struct cb_policies *, struct cb_span, uint32_t);
+typedef void (*advise_fn)(struct cb_buf *, const struct cb_policies *, struct cb_span);
 
 /* `expected` has "SUBJECT: KEY;" for each warning, and "note;" for a note. */
 static void expect(advise_fn advise, const char *file, const char *name, const char *expected)
@@ -18,7 +17,7 @@ static void expect(advise_fn advise, const char *file, const char *name, const c
     struct cb_buf out = CB_BUF_NULL;
     struct cb_buf found = CB_BUF_NULL;
     assert_true(ctl_policy_parse_file("f", cb_span_str(file), &set, &out));
-    advise(&out, &set, cb_span_str(name), CB_VERSION_FEATURE_LEVEL);
+    advise(&out, &set, cb_span_str(name));
     cb_buf_append(&out, "", 1);
     for (const char *line = (const char *)cb_buf_span(&out).ptr; *line != '\0';
          line = strchr(line, '\n') + 1) {

@@ -8,44 +8,44 @@
 #include "ctl/client/ctl_route.h"
 
 /* The three columns: no node is known; only --proxy names the cluster; the nodes are selected.
- * The five letters: no leader, an unreachable one, an old one, a migration, a current leader.
+ * The four letters: no leader, an unreachable one, a migration, a current leader.
  * N is the nodes, P a proxy, and w waiting. */
 /* clang-format off */
 static const char *const routes[CTL_WORK_OPERATION + 1][CTL_AS_NAMESPACE + 1][3] = {
     [CTL_WORK_PUT] = {
-        [CTL_AS_ANYONE]    = {"PPPPP", "PPPPP", "PPPPP"},
-        [CTL_AS_OPERATOR]  = {"PPPPP", "PPPPP", "PPPPP"},
-        [CTL_AS_NAMESPACE] = {"PPPPP", "PPPPP", "PPPPP"},
+        [CTL_AS_ANYONE]    = {"PPPP", "PPPP", "PPPP"},
+        [CTL_AS_OPERATOR]  = {"PPPP", "PPPP", "PPPP"},
+        [CTL_AS_NAMESPACE] = {"PPPP", "PPPP", "PPPP"},
     },
     [CTL_WORK_SHOW] = {
-        [CTL_AS_ANYONE]    = {"PPPPP", "PPPPP", "PPPPP"},
-        [CTL_AS_OPERATOR]  = {"PPPPP", "PPPPP", "PPPPP"},
-        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+        [CTL_AS_ANYONE]    = {"PPPP", "PPPP", "PPPP"},
+        [CTL_AS_OPERATOR]  = {"PPPP", "PPPP", "PPPP"},
+        [CTL_AS_NAMESPACE] = {"PPPP", "NNNN", "NNNN"},
     },
     [CTL_WORK_PLAIN] = {
-        [CTL_AS_ANYONE]    = {"PPPPP", "PPPPP", "PPPPP"},
-        [CTL_AS_OPERATOR]  = {"PPPPP", "PPPPP", "wPPPN"},
-        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+        [CTL_AS_ANYONE]    = {"PPPP", "PPPP", "PPPP"},
+        [CTL_AS_OPERATOR]  = {"PPPP", "PPPP", "wPPN"},
+        [CTL_AS_NAMESPACE] = {"PPPP", "NNNN", "NNNN"},
     },
     [CTL_WORK_FORCE] = {
-        [CTL_AS_ANYONE]    = {"PPPPP", "wPPPN", "wPPPN"},
-        [CTL_AS_OPERATOR]  = {"PPPPP", "wPPPN", "wPPPN"},
-        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+        [CTL_AS_ANYONE]    = {"PPPP", "wPPN", "wPPN"},
+        [CTL_AS_OPERATOR]  = {"PPPP", "wPPN", "wPPN"},
+        [CTL_AS_NAMESPACE] = {"PPPP", "NNNN", "NNNN"},
     },
     [CTL_WORK_DASHBOARD] = {
-        [CTL_AS_ANYONE]    = {"PPPPP", "wwPPN", "wwPPN"},
-        [CTL_AS_OPERATOR]  = {"PPPPP", "wwPPN", "wwPPN"},
-        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+        [CTL_AS_ANYONE]    = {"PPPP", "wwPN", "wwPN"},
+        [CTL_AS_OPERATOR]  = {"PPPP", "wwPN", "wwPN"},
+        [CTL_AS_NAMESPACE] = {"PPPP", "NNNN", "NNNN"},
     },
     [CTL_WORK_CLEAR] = {
-        [CTL_AS_ANYONE]    = {"PPPPP", "wwPNN", "wwPNN"},
-        [CTL_AS_OPERATOR]  = {"PPPPP", "wwPNN", "wwPNN"},
-        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+        [CTL_AS_ANYONE]    = {"PPPP", "wwNN", "wwNN"},
+        [CTL_AS_OPERATOR]  = {"PPPP", "wwNN", "wwNN"},
+        [CTL_AS_NAMESPACE] = {"PPPP", "NNNN", "NNNN"},
     },
     [CTL_WORK_OPERATION] = {
-        [CTL_AS_ANYONE]    = {"PPPPP", "NNNNN", "NNNNN"},
-        [CTL_AS_OPERATOR]  = {"PPPPP", "NNNNN", "NNNNN"},
-        [CTL_AS_NAMESPACE] = {"PPPPP", "NNNNN", "NNNNN"},
+        [CTL_AS_ANYONE]    = {"PPPP", "NNNN", "NNNN"},
+        [CTL_AS_OPERATOR]  = {"PPPP", "NNNN", "NNNN"},
+        [CTL_AS_NAMESPACE] = {"PPPP", "NNNN", "NNNN"},
     },
 };
 /* clang-format on */

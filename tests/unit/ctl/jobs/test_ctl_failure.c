@@ -13,7 +13,7 @@ static bool belongs_to(const char *tube, struct wire_job_row job)
     return cb_span_eq(ctl_failure_owner(&job, "listed"), cb_span_str(tube));
 }
 
-/* The rows have no condition, like those from a leader of 0.3.0. */
+/* The rows have no condition, so their state decides. */
 static void a_failed_dead_letter_belongs_to_its_origin(CB_UNUSED void **unused)
 {
     for (uint32_t state = CB_STATE_READY; state <= CB_STATE_BURIED; state++) {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/version/cb_version.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/offline/dump.h"
 #include "ctl/offline/machine.h"
@@ -149,13 +150,11 @@ static uint32_t seeded_level(enum cb_policy_key key, const char *origin)
     return level;
 }
 
-static void a_copy_has_the_lowest_feature_level_that_keeps_its_jobs(void **state)
+static void a_copy_has_the_lowest_feature_level_that_is_served(void **state)
 {
     (void)state;
-    assert_int_equal(seeded_level(CB_POLICY_EXPIRE, "other"), JSM_LEVEL_OPERATOR);
-    assert_int_equal(seeded_level(CB_POLICY_EXPIRE, "more"), JSM_LEVEL_RECEIPTS);
-    assert_int_equal(seeded_level(CB_POLICY_RESEND_WINDOW, "other"), JSM_LEVEL_RECEIPTS);
-    assert_int_equal(seeded_level(CB_POLICY_UNIQUE, "other"), JSM_LEVEL_ORDER);
+    assert_int_equal(seeded_level(CB_POLICY_EXPIRE, "other"), CB_VERSION_LOWEST_LEVEL);
+    assert_int_equal(seeded_level(CB_POLICY_UNIQUE, "other"), CB_VERSION_LOWEST_LEVEL);
 }
 
 int main(void)
@@ -165,7 +164,7 @@ int main(void)
         cmocka_unit_test(its_dump_has_the_jobs),
         cmocka_unit_test(one_walk_gives_the_same_backup),
         cmocka_unit_test(nothing_is_seeded_over_it_or_for_nobody),
-        cmocka_unit_test(a_copy_has_the_lowest_feature_level_that_keeps_its_jobs),
+        cmocka_unit_test(a_copy_has_the_lowest_feature_level_that_is_served),
         cmocka_unit_test(a_corrupt_log_leaves_the_stored_jobs),
     };
     return cmocka_run_group_tests(tests, seed, clean_up);

@@ -92,7 +92,7 @@ static void faults_of_the_cluster(void **state)
     expect("cluster no_leader");
     facts.status = (struct ctl_status){.members = {{.grpc = "x:1"}}, .n = 1};
     expect("cluster no_answer");
-    n1->puts_refused = true;
+    strcpy(n1->problem, "max-bytes is reached");
     expect("cluster puts_refused");
     take_down(n3);
     facts.status.survives = 0;
@@ -111,7 +111,7 @@ static void a_full_cluster_names_the_tube_with_most_bytes(void **state)
                                    {.name = cb_span_str("export"), .ready = 2, .bytes = 9000}};
     struct doctor_report r;
     healthy(3);
-    n1->puts_refused = true;
+    strcpy(n1->problem, "max-bytes is reached");
     facts.tubes = (struct ctl_tubes){.rows = rows, .n = 2};
     doctor_judge(&facts, &r);
     assert_non_null(strstr(r.findings[0].seen, "export"));
@@ -129,8 +129,6 @@ static void findings_about_policies_end_with_their_cause(void **state)
     healthy(3);
     facts.is_forgetting = true;
     expect("cluster puts_forgotten");
-    facts.members[0].remembered_puts = CB_RESENDS_MAX;
-    expect("cluster puts_forgotten");
     facts.members[0].remembered_puts = facts.members[0].remembered_puts_limit = 1000;
     expect("cluster puts_forgotten");
     facts.members[0].clients_refused = 1;
@@ -140,7 +138,8 @@ static void findings_about_policies_end_with_their_cause(void **state)
     facts.members[0].idle_tubes = facts.members[0].idle_tubes_limit = 1000;
     expect("cluster rates_forgotten");
     facts.forgotten_puts = 7;
-    facts.members[0].remembered_puts = CB_RESENDS_MAX / 2;
+    facts.members[0].remembered_puts_limit = 1000;
+    facts.members[0].remembered_puts = 500;
     expect("");
     facts.policies = policies;
     counts[0][CB_ACTION_KEY_MISSING] = 1;
@@ -174,7 +173,7 @@ static void stuck_tubes_are_warnings_only_on_request(CB_UNUSED void **state)
     healthy(3);
     for (int warns = 0; warns < 2; warns++) {
         struct doctor_report r;
-        facts.tubes = (struct ctl_tubes){.rows = rows, .n = 4, .tracks_flow = true};
+        facts.tubes = (struct ctl_tubes){.rows = rows, .n = 4, .n_pages = 1};
         facts.warns_of_tubes = warns;
         doctor_judge(&facts, &r);
         assert_int_equal(r.findings[0].severity, warns ? DOCTOR_WARNING : DOCTOR_NOTE);
@@ -287,10 +286,10 @@ static void revocations_that_are_not_in_effect(void **state)
     const struct cb_trust none = {.cas = 1}, two = {.cas = 1, .revoked = 2, .digest = 7};
     healthy(3);
     n1->trust = n2->trust = proxy.trust = none;
-    expect(""); /* n3 is older, but nothing is revoked */
+    expect("");
     n1->trust = two;
     n2->trust = proxy.trust = none;
-    expect("n2 revocation_missing, n3 revocation_unsupported, p:1 revocation_missing");
+    expect("n2 revocation_missing, p:1 revocation_missing");
     n1->trust = n2->trust = n3->trust = two;
     n2->trust.digest++;
     expect("n2 revocation_missing");
