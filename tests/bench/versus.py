@@ -16,7 +16,7 @@ import sys
 from cbtest import ROOT, generator, releases, testing
 from cbtest.cluster import Cluster
 
-FIRST_RELEASE = releases.TABLE["0.1.0"].commit
+LAST_RELEASE = releases.TABLE[releases.LAST].commit
 OLD, NEW = "other build", "this build"
 LOADS = {  # the words of `coolbeans bench`, and the command whose rate counts
     "puts": (["put", "-P", 64], "put"),
@@ -76,7 +76,7 @@ def compare(name, builds, options):
 
 def main():
     parser = testing.parser(__doc__)
-    parser.add_argument("--commit", default=FIRST_RELEASE, help="what they are compared with")
+    parser.add_argument("--commit", default=LAST_RELEASE, help="what they are compared with")
     parser.add_argument("--other", type=pathlib.Path, help="or programs that are built already")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=4)

@@ -1,7 +1,7 @@
 #!/bin/bash
-# Three hosts that run the first release from /usr/local with --insecure, as its manual had it, go over to the packages and to TLS by the
-# commands of docs/operations/tls.md, while client libraries work. That release's proxy can't hand its clients over, so those of one host
-# finish before its programs are exchanged; the others work on.
+# Three hosts that run the last release from /usr/local with --insecure go over to the packages and to TLS by the commands of
+# docs/operations/tls.md, while client libraries work. The clients of one host finish before its programs are exchanged; the
+# others work on.
 #
 # usage: going_over.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
 # runs: docs/operations/tls.md#from---insecure-to-tls-without-downtime:1,2,3,4
@@ -11,17 +11,17 @@ PAGE=operations/tls.md
 
 declare -A NODE=([a]=n1 [b]=n2 [c]=n3)
 NODES=a:11301,b:11301,c:11301
-FIRST_COMMIT=$(awk '$1 == "0.1.0" { print $2 }' "$ROOT/tests/releases.txt")
+OLD_COMMIT=$(awk '/^[0-9]/ { commit = $2 } END { print commit }' "$ROOT/tests/releases.txt")
 
 # Of deploy/systemd, as its build filled it in.
 old_file()
 {
-    git -C "$ROOT" show "$FIRST_COMMIT:deploy/systemd/$1" | sed -e "/@CB_HARDENING@/{r $WORK/hardening" -e 'd}' \
+    git -C "$ROOT" show "$OLD_COMMIT:deploy/systemd/$1" | sed -e "/@CB_HARDENING@/{r $WORK/hardening" -e 'd}' \
         -e 's|@CB_CONFIG_DIR@|/etc/coolbeans|; s|@CB_STATE_DIR@|/var/lib/coolbeans|' \
-        -e 's|@CMAKE_INSTALL_FULL_BINDIR@|/usr/local/bin|; s|@CMAKE_INSTALL_FULL_DOCDIR@|/usr/local/share/doc/coolbeans|'
+        -e 's|@CB_BIN_DIR@|/usr/local/bin|; s|@CB_DOC_DIR@|/usr/local/share/doc/coolbeans|; s|@CB_INSTALLATION@|source|'
 }
 
-install_first_release()
+install_last_release()
 {
     local prefix=$WORK/$1/usr/local etc=$WORK/$1/etc/coolbeans daemon
     mkdir -p "$prefix"/lib/{systemd/system,sysusers.d} "$etc"
@@ -59,7 +59,7 @@ exchange()
     start_workers "$1"
 }
 
-OLD=$("$ROOT/tests/run" -m cbtest.releases 0.1.0 --bin "$KEPT/../bin")
+OLD=$("$ROOT/tests/run" -m cbtest.releases --bin "$KEPT/../bin")
 old_file hardening.conf >"$WORK/hardening"
 prepare "${@:2}"
 for host in a b c; do
@@ -68,7 +68,7 @@ for host in a b c; do
 done
 machines_connect a b c
 for host in a b c; do
-    install_first_release "$host"
+    install_last_release "$host"
 done
 for step in start_workers exchange; do
     for host in a b c; do

@@ -280,7 +280,6 @@ class Operator(Actor):
                 and self.delete_listed("all") and self.load("restore", "features.backup"))
 
     def delete_listed(self, tube):
-        """Under a leader of 0.5.0, `clear` refuses a tube with the policy key unique."""
         c = self.rig.cluster
         listed = c.tool("jobs", f"{NAMESPACE}/{tube}", "--limit=0", "--json", c.via_nodes, code=None, timeout=TOOL_S)
         if listed.returncode != 0:

@@ -6,7 +6,6 @@ cb_system_test(binlogs short)
 cb_system_test(binlogs_200 long SCRIPT binlogs.py TIMEOUT 1800 ARGS --binlogs 200)
 cb_system_test(access e2e)
 cb_system_test(dead_letters e2e)
-cb_system_test(old_member long)
 cb_system_test(policies e2e)
 cb_system_test(recover e2e)
 cb_system_test(recover_kills long SCRIPT recover.py TIMEOUT 1200

@@ -1,8 +1,5 @@
 #!/usr/bin/env python3
-"""restore and import change nothing unless they reach a node as an operator, even if a proxy would accept the jobs.
-
-old_member.py covers a cluster below feature level 3.
-"""
+"""restore and import change nothing unless they reach a node as an operator, even if a proxy would accept the jobs."""
 
 from cbtest import lab, testing
 from cbtest.cluster import Cluster

@@ -153,29 +153,16 @@ def a_new_cluster_keeps_dead_letters_that_expire_spares(options):
         equal(c.tool.json("show", job, c.via_proxy)["tube"], "mail-failed", "the dead letter's tube")
 
 
-@releases.needs("0.2.0")
-def the_last_release_reads_a_backup_without_them(options):
-    with Cluster(options, "back", nodes=1) as c:
-        old = c.tool.using()
-        old.bin = releases.programs(options, "0.2.0")
-        c.tool("backup", "before", c.via_nodes)
-        old("verify", "before")
-        populate(c)
-        c.tool("backup", "with", c.via_nodes)
-        old.refuses("needs a later release", "verify", "with")
-        c.tool("backup", "without", "--no-policies", c.via_nodes)
-        check("4 jobs" in old.text("verify", "without"), "jobs are missing")
-
-
-@releases.needs("0.2.0")
+@testing.long
+@releases.needs(releases.LAST)
 def a_full_rollback_keeps_ids(options):
-    """The manual's way, `restore --data-dir`, on ids with a gap that a restore through a proxy of 0.2.0 would close."""
+    """The manual's way, `restore --data-dir`, on ids with a gap."""
     with Cluster(options, "new", nodes=1) as c, Cluster(options, "back", nodes=1, start=False) as back:
         c.tool("migrate", "start", c.beanstalkd("old").address, c.via_nodes)
         job = c.client().put(b"body")
         file = c.dir / "backup"
-        c.tool("backup", file, "--no-policies", c.via_nodes)
-        back.bin = back.tool.bin = releases.programs(options, "0.2.0")
+        c.tool("backup", file, c.via_nodes)
+        back.bin = back.tool.bin = releases.programs(options, releases.LAST)
         back.found("restore", file)
         with back.client() as client:
             equal(client.peek(job), (job, b"body"), "the job")
@@ -184,5 +171,5 @@ def a_full_rollback_keeps_ids(options):
 
 if __name__ == "__main__":
     testing.main([they_survive_every_copy, the_clusters_patterns_stay, overdue_jobs_need_a_confirmation,
-                  a_new_cluster_keeps_dead_letters_that_expire_spares, the_last_release_reads_a_backup_without_them,
+                  a_new_cluster_keeps_dead_letters_that_expire_spares,
                   a_full_rollback_keeps_ids])

@@ -8,7 +8,11 @@ import tempfile
 
 from cbtest import testing
 from cbtest.testing import check, equal
-from released import run
+from cbtest.tool import Tool
+
+
+def run(options, *words):
+    return Tool(options)(*words, code=None)
 
 
 def help_is_wrapped_and_has_examples(options):
@@ -17,8 +21,7 @@ def help_is_wrapped_and_has_examples(options):
         check(max(map(len, text.splitlines())) <= 80, text)
         check(f"coolbeans {command['name']}" in text.partition("Examples:")[2], text)
         if command["alias"]:
-            operands = ["n1=host:11301"] * (command["alias"] == "move")  # without them, it is the command on jobs
-            equal(run(options, command["alias"], *operands, "--help").stdout, text, "the help of the alias")
+            equal(run(options, command["alias"], "--help").stdout, text, "the help of the alias")
 
 
 def the_overview_fits_a_screen_and_names_every_command(options):
@@ -46,6 +49,12 @@ def typos_get_a_suggestion(options):
         check(done.returncode == 2 and hint in done.stderr, f"{typed!r}: {done}")
 
 
+def move_never_changes_a_member(options):
+    for words in ["n2=127.0.0.1:1"], ["n2=127.0.0.1:1", "n3=127.0.0.1:2", "--delay=0"]:
+        done = run(options, "move", *words, "--nodes=127.0.0.1:1", "--timeout=1s")
+        check(done.returncode == 2 and "'coolbeans member move" in done.stderr, f"{words}: {done}")
+
+
 def dev_refuses_an_address_that_it_cannot_use(options):
     with tempfile.TemporaryDirectory() as folder:
         for address in f"unix:{folder}/socket", "127.0.0.1:0":
@@ -55,4 +64,4 @@ def dev_refuses_an_address_that_it_cannot_use(options):
 
 if __name__ == "__main__":
     testing.main([help_is_wrapped_and_has_examples, the_overview_fits_a_screen_and_names_every_command,
-                  typos_get_a_suggestion, dev_refuses_an_address_that_it_cannot_use])
+                  typos_get_a_suggestion, move_never_changes_a_member, dev_refuses_an_address_that_it_cannot_use])

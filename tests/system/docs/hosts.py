@@ -66,8 +66,7 @@ class Host:
     def install(self, authority, packages="."):
         """Installs the packages and this host's bundle, which the host `authority` has created."""
         shutil.copy(authority.cwd / f"prod/{self.member}.bundle", self.cwd)
-        fresh = "--fresh" if packages == OLD else ""  # 0.2.0 does not replace the package's empty cluster by itself
-        self(f"apt install {packages}/coolbeans*.deb; coolbeans install {fresh} {self.member}.bundle")
+        self(f"apt install {packages}/coolbeans*.deb; coolbeans install {self.member}.bundle")
 
 
 def booted(options):

@@ -9,20 +9,21 @@ shift 2
 . "$(dirname "${BASH_SOURCE[0]}")/../../package/lib.sh" "$BUILD/package"
 ADDRESS[e]=10.99.0.6
 
-# Today's packaging around the programs of 0.2.0, which saves a second optimised build.
+# Today's packaging around the programs of the last release, which saves a second optimised build.
 build_older()
 {
-    local programs package name
-    programs=$("$ROOT/tests/run" -m cbtest.releases 0.2.0 --bin "$BUILD/bin")
+    local programs package name version
+    programs=$("$ROOT/tests/run" -m cbtest.releases --bin "$BUILD/bin")
+    version=$("$programs/coolbeans" --version | awk '{ print $2 }')
     mkdir "$WORK/old"
     for package in "$WORK"/*.deb; do
         name=$(dpkg-deb -f "$package" Package)
         rm -rf "$WORK/content"
         dpkg-deb -R "$package" "$WORK/content"
-        sed -i 's/^Version: .*/Version: 0.2.0/' "$WORK/content/DEBIAN/control"
+        sed -i "s/^Version: .*/Version: $version/" "$WORK/content/DEBIAN/control"
         cp "$programs/$name" "$WORK/content/usr/bin/"
         [ "$name" != coolbeans ] || copy_old_libraries "$programs/coolbeans-node" "$WORK/content/usr/lib/"
-        dpkg-deb --root-owner-group -Znone -b "$WORK/content" "$WORK/old/${name}_0.2.0.deb" >/dev/null
+        dpkg-deb --root-owner-group -Znone -b "$WORK/content" "$WORK/old/${name}_$version.deb" >/dev/null
     done
 }
 

@@ -1,23 +1,22 @@
 #!/usr/bin/env python3
-"""A cluster of 0.2.0 is upgraded and rolled back by the manual: half-way, and after the feature level rose."""
+"""A cluster of the last release is upgraded and rolled back by the manual: half-way, and after the feature level rose."""
 # runs: docs/operations/upgrade.md#upgrade-the-hosts:1,2
 # runs: docs/operations/rollback.md#while-a-member-still-runs-the-old-release #after-all-members-are-upgraded:1,2,3,4
 
 import hosts
+from cbtest import releases
 from cbtest.jobs import SETTINGS, populate, read_jobs, same_jobs
 from cbtest.testing import equal
 
 UPGRADE = "operations/upgrade.md#upgrade-the-hosts"
 HALF_WAY = "operations/rollback.md#while-a-member-still-runs-the-old-release"
 ROLL_BACK = "operations/rollback.md#after-all-members-are-upgraded"
-OLD_SPELLING = {"coolbeans member ": "coolbeans "}  # as the page explains for 0.2.0
-NO_POLICIES = {r"rollback\.backup": "rollback.backup --no-policies"}  # likewise
 jobs = {}
 
 
 def check_old_release(*cluster):
     hosts.wait_healthy(cluster[0])
-    equal(cluster[0]("coolbeans doctor || true").count("version 0.2.0"), 2 * len(cluster), "daemons of the old release")
+    equal(cluster[0]("coolbeans doctor || true").count(f"version {releases.LAST}"), 2 * len(cluster), "daemons of the old release")
     with cluster[0].client() as client:
         same_jobs(read_jobs(client, jobs), jobs, SETTINGS)
     equal(cluster[0].job_count(), len(jobs), "jobs")
@@ -37,7 +36,7 @@ def half_way(a, b, c):
     upgrade(a)
     hosts.lead(b)
     a.follow(UPGRADE, 1)  # on the upgraded host, because the page shows today's output
-    a.follow(HALF_WAY, 1, replace=OLD_SPELLING)
+    a.follow(HALF_WAY, 1)
     hosts.lead(a)
     check_old_release(a, b, c)
 
@@ -45,13 +44,15 @@ def half_way(a, b, c):
 def after_the_upgrade(a, b, c):
     for host in a, b, c:
         upgrade(host)
-    a.wait_for("coolbeans policy set mail max-attempts=5")  # needs the new feature level
-    a.follow(ROLL_BACK, 1, replace=NO_POLICIES)
+    level = releases.TABLE[releases.LAST].level
+    a.wait_for(f"coolbeans status --json | grep -o '\"level\": *[0-9]*' | grep -vw {level}")  # it has risen
+    a("coolbeans policy set mail max-attempts=5")
+    a.follow(ROLL_BACK, 1)
     for host in a, b, c:
         host.follow(ROLL_BACK, 2)
     a.follow(ROLL_BACK, 3)
     for host in b, c:
-        host.follow(ROLL_BACK, 4, replace=OLD_SPELLING | {"n2=b": f"{host.member}={host.name}"})
+        host.follow(ROLL_BACK, 4, replace={"n2=b": f"{host.member}={host.name}"})
     check_old_release(a, b, c)
 
 

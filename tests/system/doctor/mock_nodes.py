@@ -15,8 +15,11 @@ from cbtest.testing import check, equal
 from cbtest.tool import Tool
 
 CLUSTER = "/coolbeans.v1.Cluster/"
+APPLY = "/coolbeans.v1.Admin/Apply"
 DONE, REFUSED, UNKNOWN = 1, 4, 5
+GRANTED = 1
 BOOTSTRAPPED, JOINING = 3, 4
+LEVEL = 10  # the lowest feature level that the tool serves
 
 
 class Node(grpc.GenericRpcHandler):
@@ -27,15 +30,28 @@ class Node(grpc.GenericRpcHandler):
         self.server = grpc.server(futures.ThreadPoolExecutor(2), handlers=[self])
         self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
         self.values = {"leader": 1, "term": 7, "commit": 100, "applied": 100, "cluster": 0, "wall_ms": 0,
-                       "level": 0, "level_max": 0}
+                       "level": LEVEL, "level_max": LEVEL}
         self.members, self.change, self.state = [], None, BOOTSTRAPPED
         self.problem, self.trouble, self.failure, self.counters = "", "", None, {}
-        self.delay_s = 0
+        self.delay_s, self.is_stopped = 0, False
         self.server.start()
+
+    def stop(self):
+        self.is_stopped = True
+        self.server.stop(None)
+
+    def verdict(self, member):
+        """Returns why the leader takes the member for unhealthy, or an empty text."""
+        if not isinstance(member, Node):
+            return ""
+        is_lost = member.is_stopped or member.failure or member.values["cluster"] != self.values["cluster"]
+        return "it does not reply" if is_lost else member.trouble
 
     def service(self, details):
         answers = {"Status": self.status, "Identify": self.identify, "Change": self.changed}
         answer = answers.get(details.method.removeprefix(CLUSTER))
+        if details.method == APPLY:
+            answer = self.applied
         return answer and grpc.unary_unary_rpc_method_handler(answer)
 
     def status(self, _request, context):
@@ -49,7 +65,11 @@ class Node(grpc.GenericRpcHandler):
                              (22, "wall_ms"), (23, "level"), (24, "level_max")):
             text += field(number, v[name])
         for m in self.members:
-            text += field(12, field(1, m.id) + field(2, m.name.encode()) + field(3, m.address.encode()) + field(5, b"voter"))
+            text += field(12, field(1, m.id) + field(2, m.name.encode()) + field(3, m.address.encode()) + field(5, b"voter")
+                          + field(6, self.verdict(m).encode() if leads else b""))
+        if leads:
+            healthy = sum(not self.verdict(m) for m in self.members)
+            text += field(25, 1) + field(26, max(healthy - len(self.members) // 2 - 1, 0))
         for name, value in self.counters.items():
             text += field(15, field(1, name.encode()) + field(2, value))
         return text + field(13, int(leads)) + field(28, self.problem.encode()) + field(29, self.trouble.encode())
@@ -60,12 +80,14 @@ class Node(grpc.GenericRpcHandler):
         text = field(1, self.state) + field(2, self.values["cluster"])
         return text + field(3, self.id) + field(4, self.name.encode()) + field(8, self.values["level_max"])
 
+    def applied(self, _request, _context):
+        """Grants the maintenance lease."""
+        return field(1, field(1, GRANTED))
+
     def changed(self, _request, context):
         result = self.change()
         if result is None:
             context.abort(grpc.StatusCode.UNAVAILABLE, "gone")
-        if isinstance(result, grpc.StatusCode):
-            context.abort(result, "rejected")
         return field(1, result[0]) + field(3, result[1].encode())
 
 
@@ -83,17 +105,6 @@ def tool(options, nodes, *words, code=0, extra=None):
 
 def status(options, nodes):
     return json.loads(tool(options, nodes, "status", "--json"))
-
-
-def a_leader_without_a_verdict(options):
-    """It is of an older release: who provably follows it counts."""
-    nodes = cluster()
-    equal(status(options, nodes)["survives"], 1, "survives")
-    nodes[2].values["leader"] = 0
-    found = status(options, nodes)
-    equal([found["survives"], [m["counts"] for m in found["members"]]], [0, [True, True, False]], "one that follows nobody")
-    check("n3 is unhealthy" in tool(options, nodes, "status"), "the table says so")
-    tool(options, nodes, "status", "--survives", "1", code=1)
 
 
 def the_leader_names_the_members(options):
@@ -150,7 +161,6 @@ def clocks_that_differ(options):
 
 def what_became_of_a_request(options):
     nodes = cluster()
-    nodes[2].trouble = "it is behind"  # the removal of a healthy member would wait for its time slot
     remove = ("remove", "n3", "--force", "--patience", "3s")  # on a busy machine, the first round can get no reply
     nodes[0].change = lambda: (REFUSED, "no")
     check("no" in tool(options, nodes, *remove, code=1), "what was refused has failed")
@@ -199,7 +209,7 @@ def a_move_waits_for_the_leader(options):
 def the_leader_fails_while_a_new_node_is_checked(options):
     nodes, new = cluster(), Node("n3", 4)
     new.state, nodes[0].state = JOINING, None
-    nodes[2].server.stop(None)
+    nodes[2].stop()
     asked = []
     nodes[0].change = lambda: asked.append(1) or (REFUSED, "no")
     for cluster_id, is_ours in (6, False), (0, True):
@@ -211,20 +221,33 @@ def the_leader_fails_while_a_new_node_is_checked(options):
 def no_member_is_removed_for_a_node_that_is_too_old(options):
     """The removal of the last old member raises the feature level."""
     nodes, new, asked = cluster(), Node("n3", 4), []
-    new.state, new.values["level_max"] = JOINING, 1
-    nodes[2].server.stop(None)
+    new.state, new.values["level_max"] = JOINING, LEVEL
+    nodes[2].stop()
     nodes[0].change = lambda: asked.append(1) or (REFUSED, "no")
-    for level, supported, can_join in (1, (2, 2), False), (2, (2, 2), False), (1, (2, 1), True):
+    for level, supported, can_join in (10, (11, 11), False), (11, (11, 11), False), (10, (11, 10), True):
         for node, level_max in zip(nodes, supported, strict=False):
             node.values.update(level=level, level_max=level_max)
         tool(options, nodes, "member", "replace", "n3", f"n3={new.address}", "--yes", "--timeout=5s", code=1)
         equal(bool(asked), can_join, f"whether the removal was requested at level {level} of {supported}")
 
 
+def only_a_served_release_changes_members(options):
+    """Removing a member that is down is how a cluster of 0.9.0 reaches feature level 10."""
+    nodes, asked = cluster(), []
+    nodes[0].change = lambda: asked.append(1) or (DONE, "")
+    for level_max, words, code in (LEVEL - 1, ["member", "remove", "n3", "--force"], 1), \
+            (LEVEL - 1, ["transfer-leader", "n2"], 0), (LEVEL, ["member", "remove", "n3", "--force"], 0):
+        asked.clear()
+        for n in nodes:
+            n.values.update(level=LEVEL - 1, level_max=level_max)
+        tool(options, nodes, *words, code=code)
+        equal(bool(asked), code == 0, f"whether {words} was requested of a leader with feature level {level_max}")
+
+
 def nobody_answers(options):
     nodes = cluster()
     for n in nodes:
-        n.server.stop(None)
+        n.stop()
     check("No node replies" in tool(options, nodes, "status", code=3), "the table says so")
     check("none of the nodes" in tool(options, nodes, "members", code=1), "that is no empty cluster")
 
@@ -270,15 +293,16 @@ def compaction(options):
     equal(tool(options, nodes, "compact").count("from 9.0 MiB to 1.0 MiB"), 3, "compacted members")
     equal(order, [("n2", 0), ("n3", 0), ("n1", 0)], "one at a time, the leader last")
     check("no member n9" in tool(options, nodes, "compact", "n9", code=1), "an unknown member")
-    for reply, cause in ((REFUSED, "no space"), "no space"), ((DONE, ""), "failed"), (grpc.StatusCode.INVALID_ARGUMENT, "upgrade it"):
+    for reply, cause in ((REFUSED, "no space"), "no space"), ((DONE, ""), "failed"):
         nodes[1].change = lambda reply=reply: reply
         check(cause in tool(options, nodes, "compact", "n2", code=1), cause)
     check("only 2 of 3" in tool(options, nodes, "compact", code=1), "one failure does not stop the others")
 
 
 if __name__ == "__main__":
-    testing.main([a_leader_without_a_verdict, the_leader_names_the_members, two_clusters_in_one_list,
+    testing.main([the_leader_names_the_members, two_clusters_in_one_list,
                   one_node_by_two_names, clocks_that_differ, what_became_of_a_request, nobody_answers,
                   health_as_the_nodes_report_it, a_failed_handshake, compaction, a_move_waits_for_the_leader,
                   a_transfer_waits_for_a_member_that_has_just_started, the_leader_fails_while_a_new_node_is_checked,
-                  no_member_is_removed_for_a_node_that_is_too_old, the_timeout_applies_to_a_slow_leader])
+                  no_member_is_removed_for_a_node_that_is_too_old, the_timeout_applies_to_a_slow_leader,
+                  only_a_served_release_changes_members])

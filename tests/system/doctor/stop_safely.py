@@ -4,7 +4,7 @@
 import contextlib
 import subprocess
 
-from cbtest import releases, slow_disks, testing
+from cbtest import slow_disks, testing
 from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.testing import check, equal, until
 
@@ -89,24 +89,6 @@ def an_invalid_configuration_stops_nothing(options):
         tool.refuses("false failed", "stop-safely", "n2", "--skip-config-check", "--", "false")
 
 
-@releases.needs("0.2.0")
-def without_leases_members_take_turns(options):
-    """One member runs release 0.2.0."""
-    with Cluster(options, "turns", proxies=0, start=False) as c:
-        c.bins["n1"] = releases.programs(options, "0.2.0")
-        c.start_all()
-        wait_healthy(c)
-        tool = c.tool.using(c.via_nodes, "--timeout", "1s")
-        kills = {name: ["--", "sh", "-c", f"sleep 1; kill {c.process[name].pid}"] for name in c.followers()}
-        one, other = kills
-        with tool.running("stop-safely", one, *kills[one]) as a, tool.running("stop-safely", other, *kills[other]) as b:
-            for process in a, b:
-                wait_for_text(process.stderr, "there is no maintenance lease")
-            until("a stopped member", 60, lambda: not all(map(c.is_alive, kills)))
-            wait_for_text((b if c.is_alive(other) else a).stderr, "is unhealthy")
-            equal(sum(map(c.is_alive, kills)), 1, "followers that still run")
-
-
 def add_gives_up_without_progress(options):
     """The new node receives no entry, because its Raft log hangs."""
     with Cluster(options, "add", proxies=0) as c:
@@ -124,4 +106,4 @@ def add_gives_up_without_progress(options):
 if __name__ == "__main__":
     testing.main([the_lease_excludes_other_commands, only_one_of_several_hooks_passes,
                   a_restart_waits_for_the_new_process, an_invalid_configuration_stops_nothing,
-                  without_leases_members_take_turns, add_gives_up_without_progress])
+                  add_gives_up_without_progress])

@@ -61,7 +61,7 @@ def install_keeps_an_identity_that_it_cannot_read(options):
     with Cluster(options, "install", start=False) as c:
         c.tool("cluster", "new", "prod", "--dir", "ca", NODE)
         words = "install", "ca/n1.bundle", "--root", c.dir, "--force"
-        check("no effect" not in c.tool(*words, "--fresh").stderr, "a warning about a flag that has an effect")
+        c.tool(*words, "--fresh")
         identity = c.dir / "etc/coolbeans/tls/proxy/identity.pem"
         inode = identity.stat().st_ino
         identity.chmod(0)

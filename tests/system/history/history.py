@@ -8,7 +8,7 @@ import signal
 import socket
 import time
 
-from cbtest import releases, testing
+from cbtest import testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
 from cbtest.ports import free_address
@@ -365,22 +365,8 @@ def a_recovered_cluster_shows_no_lost_job(options):
         equal(len(list(c.data["n1"].glob("*/history/jobs.db"))), 1, "histories with the old data")
 
 
-@releases.needs("0.4.0")
-def an_older_cluster_drops_errors(options):
-    c = Cluster(options, "older", nodes=1)
-    c.bins["n1"] = releases.programs(options, "0.4.0")
-    with c, c.client() as client:
-        job = client.reserve_job(client.put(b"x"))[0]
-        send_error(client, job, b"boom")
-        client.bury(job)
-        equal([job["id"] for job in c.tool.json("jobs", "--failed", c.via_nodes)["jobs"]], [job], "failed jobs")
-        equal((show(c, job)["state"], client.stats()["total-jobs"]), ("buried", 1), "the only job")
-        c.tool("policy", "set", "*", "keep=1h", c.via_nodes, code=1)
-        c.tool("jobs", "--finished", c.via_nodes, code=1)
-
-
 if __name__ == "__main__":
     testing.main([an_error_belongs_to_its_attempt, a_job_is_explained, only_a_missing_keep_needs_confirmation,
                   errors_never_fail_a_worker, it_survives_failures, a_broken_file_disturbs_nobody,
                   a_reset_cluster_shows_no_lost_job, a_recovered_cluster_shows_no_lost_job,
-                  an_older_cluster_drops_errors, answers_name_what_they_lack, a_burst_and_a_stop_drop_nothing])
+                  answers_name_what_they_lack, a_burst_and_a_stop_drop_nothing])

@@ -6,7 +6,7 @@ import collections
 import re
 
 from browser import PATIENCE_S, Browser
-from cbtest import dashboard, releases, testing
+from cbtest import dashboard, testing
 from cbtest.cluster import Cluster
 from cbtest.jobs import read_jobs
 from cbtest.testing import check, equal, say, until
@@ -149,23 +149,15 @@ def taking(s):
     s.click("#job-take", "bury", {job}, number=job)
 
 
-def each_button_takes_its_jobs(options, release=None, steps=(counts, bars, rows, taking)):
+def each_button_takes_its_jobs(options):
     c = Cluster(options, "buttons", nodes=1)
-    if release:
-        c.bins["n1"] = c.bins["p1"] = releases.programs(options, release)
     with c, c.client() as worker, c.tool.using(c.via_nodes).dashboard() as url, Browser() as page:
         scene = Scene(c, worker, url, page)
-        for step in steps:
+        for step in counts, bars, rows, taking:
             step(scene)
         check(not (log := page.get_log("browser")), f"the browser's console has {log}")
         say(f"{scene.clicks} buttons took their jobs, of {len(scene.jobs)}")
 
 
-@releases.needs("0.5.0", "0.6.0")
-def under_older_leaders(options):
-    for release in "0.5.0", "0.6.0":
-        each_button_takes_its_jobs(options, release, (rows, taking))
-
-
 if __name__ == "__main__":
-    testing.main([each_button_takes_its_jobs, under_older_leaders])
+    testing.main([each_button_takes_its_jobs])

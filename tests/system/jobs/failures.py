@@ -3,12 +3,9 @@ after a failover or a restart. The tool lists every worker."""
 
 import contextlib
 import pathlib
-import select
-import socket
 import time
 
-from cbtest import ROOT, releases, testing
-from cbtest.beanstalk import parse_address
+from cbtest import ROOT, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
@@ -139,70 +136,6 @@ def shared_dead_letters(options):
         equal([client.stats_job(job)["tube"] for job in jobs], ["a", "dead", "a", "dead"], "the jobs' tubes")
 
 
-@releases.needs("0.3.0")
-def old_leader(options):
-    c = Cluster(options, "old", nodes=1, proxies=0)
-    c.bins["n1"] = releases.programs(options, "0.3.0")
-    with c:
-        tool = c.tool.using(c.via_nodes)
-        equal(tool.text("tubes").split()[-2:], ["-", "-"], "FAILED and RETRYING")
-        equal([(t["failed"], t["retrying"]) for t in tool.json("tubes")["tubes"]], [(None, None)], "the same in JSON")
-
-
-def run_with_race(c, command, change, *words):
-    """Runs the tool through a relay to the proxy, which makes the change before it passes on the command's reply."""
-    peers, awaited = {}, None
-    with (socket.create_server(("127.0.0.1", 0)) as relay, contextlib.ExitStack() as stack,
-          c.tool.running(*words, f"--proxy=127.0.0.1:{relay.getsockname()[1]}") as tool):
-        while tool.poll() is None:
-            for source in select.select([relay, *peers], [], [], 0.05)[0]:
-                if source is relay:
-                    near = stack.enter_context(relay.accept()[0])
-                    far = stack.enter_context(socket.create_connection(parse_address(c.listen)))
-                    peers |= {near: far, far: near}
-                    continue
-                data = b""
-                # An end that closes with a reply unread resets the connection.
-                with contextlib.suppress(ConnectionError):
-                    data = source.recv(65536)
-                if data and source is awaited:
-                    change()
-                    command = awaited = None
-                elif command and command in data:
-                    awaited = peers[source]
-                with contextlib.suppress(ConnectionError):
-                    peers[source].sendall(data)
-                if not data:
-                    other = peers.pop(source)
-                    del peers[other]
-                    source.close()
-                    other.close()
-                    break
-    check(command is None, f"the tool did not send {command}")
-
-
-@releases.needs("0.3.0")
-def old_leader_with_dead_letters_back_in_their_origin(options):
-    c = Cluster(options, "returned", nodes=1)
-    c.bins["n1"] = c.bins["p1"] = releases.programs(options, "0.3.0")
-    with c, c.client() as client:
-        tool = c.tool.using(c.via_nodes)
-        client.use("a")
-        jobs = held, deleted, redriven = [client.put(b"") for _ in range(3)]
-        for tube, dead_letter in ("a", "b"), ("b", "a"):
-            tool("policy", "set", tube, "max-attempts=1", f"dead-letter={dead_letter}")
-            for job in jobs:
-                client.release(client.reserve_job(job)[0])
-            tool("policy", "set", tube, "dead-letter=none")
-        client.reserve_job(held)
-        shown = tool.json("show", held)
-        equal((shown["tube"], shown["origin"]), ("a", "a"), "the tube and the origin")
-        equal(shown["holder"], "{}:{}".format(*client.sock.getsockname()), "the holder")
-        run_with_race(c, b"stats-job %d" % deleted, lambda: client.delete(deleted),
-                      "redrive", f"--id={deleted}", f"--id={redriven}", "--to=new")
-        equal(client.stats_job(redriven)["tube"], "new", "the tube of the job behind a deleted one")
-
-
 def workers(options):
     with Cluster(options, "workers", nodes=1, proxies=2) as c, contextlib.ExitStack() as stack:
         tool = c.tool.using(c.via_nodes)
@@ -227,5 +160,5 @@ def workers(options):
 
 
 if __name__ == "__main__":
-    testing.main([frameworks, shared_dead_letters, old_leader, old_leader_with_dead_letters_back_in_their_origin,
+    testing.main([frameworks, shared_dead_letters,
                   workers])

@@ -7,12 +7,10 @@ import random
 import re
 import shlex
 
-from cbtest import releases, testing
+from cbtest import testing
 from cbtest.cluster import Cluster
 from cbtest.jobs import NASTY, NASTY_SHOWN, block_group, grouped_body
 from cbtest.testing import check, equal, until
-
-RELEASE = "0.3.0"
 
 
 def ids(tool, *words):
@@ -187,30 +185,5 @@ def a_hanging_worker(options):
         equal(worker.reserve(0)[0], second, "the group's next job")
 
 
-@releases.needs(RELEASE)
-def an_old_tool_lists_a_blocked_tube(options):
-    with Cluster(options, "old-tool", nodes=1) as c, c.client() as client:
-        tool, old = c.tool.using(c.via_proxy), c.tool.using(c.via_nodes)
-        old.bin = releases.programs(options, RELEASE)
-        tool("policy", "set", "t", "group=json:g", "ordered=yes")
-        block_group(client, "t", NASTY)
-        equal((old.json("tubes")["tubes"][-1]["throttle"], ids(old, "t")), ("policy", ids(tool, "t")), "0.3.0's view")
-
-
-@releases.needs(RELEASE)
-def an_old_leader_ignores_no_selection(options):
-    c = Cluster(options, "old", nodes=1)
-    c.bins["n1"] = releases.programs(options, RELEASE)
-    with c, c.client() as client:
-        tool = c.tool.using(c.via_proxy)
-        jobs = [client.put(b'{"t":%d}' % tenant) for tenant in (7, 70, 8)]
-        client.bury(client.reserve_job(jobs[2])[0])
-        for words in ["clear", "--yes"], ["bury"], ["kick"], ["redrive"]:
-            tool.refuses("upgrade", *words, "default", "--group=7")
-        tool("clear", "default", "--where=t=7", "--yes")
-        equal([job["state"] for job in tool.json("jobs", "default")["jobs"]], ["ready", "buried"], "the other jobs")
-
-
 if __name__ == "__main__":
-    testing.main([blocked, next_to_run, changing_policies, selecting, a_hanging_worker,
-                  an_old_tool_lists_a_blocked_tube, an_old_leader_ignores_no_selection])
+    testing.main([blocked, next_to_run, changing_policies, selecting, a_hanging_worker])

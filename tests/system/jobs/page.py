@@ -40,20 +40,6 @@ def others_are_kept_out(url):
         connection.close()
 
 
-def released_clear(url, client):
-    """The requests and replies of 0.2.0."""
-    def call(method, path):
-        with DIRECT.open(urllib.request.Request(url + path, method=method), timeout=30) as reply:
-            return json.load(reply)
-
-    fill(client, ["released"], 3)
-    counted = call("GET", "count?tube=released&state=ready")
-    equal(counted["count"], 3, "the count")
-    batch = call("POST", f"clear?tube=released&state=ready&below_id={counted['below_id']}&from=0")
-    equal((batch["deleted"], batch["next"]), (3, 0), "the batch")
-    client.use(TUBE)  # fill changed the tube, and the later steps put into this one
-
-
 def agree(page, question, outcome):
     page.sees("#question", question)
     page.press(Keys.TAB, Keys.ENTER)
@@ -379,7 +365,6 @@ def dashboard(options):
                 say("policies")
                 throttling(page, worker, tool)
                 repairing(page, worker, url)
-            released_clear(url, client)
             with cluster.client() as producer:
                 unblocking(page, producer, tool, url)
             schedules(page, tool, url)

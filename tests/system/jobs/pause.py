@@ -4,13 +4,11 @@ pause-tube."""
 
 import shutil
 
-from cbtest import releases, testing
+from cbtest import testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
-
-RELEASE = "0.4.0"
 
 
 def pause_after_a_visit(c, tube):
@@ -54,16 +52,5 @@ def it_holds(options):
         check(all(pause_after_a_visit(c, tube) > 3000 for tube in tubes), "a new data directory lacks a pause")
 
 
-@releases.needs(RELEASE)
-def an_older_cluster_gets_pause_tube(options):
-    c = Cluster(options, "older", nodes=1)
-    c.bins["n1"] = releases.programs(options, RELEASE)
-    with c, c.client() as client:
-        client.use("mail")
-        check("warning" in c.tool("pause", "mail", "1h", c.via_proxy).stderr, "no warning")
-        equal(client.stats_tube("mail")["pause"], 3600, "the pause")
-        c.tool("pause", "unknown", "1h", c.via_proxy, code=1)
-
-
 if __name__ == "__main__":
-    testing.main([it_holds, an_older_cluster_gets_pause_tube])
+    testing.main([it_holds])

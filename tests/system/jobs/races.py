@@ -14,14 +14,13 @@ import urllib.parse
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from cbtest import releases, testing
+from cbtest import testing
 from cbtest.cluster import DIRECT, Cluster
 from cbtest.jobs import fill
 from cbtest.slow_disks import make_slowable, slow
 from cbtest.testing import equal, until
 
 MONTH = 30 * 86400
-RELEASE = "0.5.0"
 
 
 def states(client):
@@ -111,50 +110,6 @@ def clear_keeps_a_job_that_got_another_body(options):
             equal(cleared_after(c, lambda: client.put(b'{"id":0,"v":"bad"}'), via), (0, "deleted 0 jobs\n"),
                   "a whole tube")
             equal(c.tool.json("clear", "default", *bad, "--yes"), {"deleted": 1}, "a job without an update")
-
-
-@releases.needs(RELEASE)
-def an_older_leader_deletes_no_job_that_a_put_can_update(options):
-    """It has no revisions. That also holds if it takes over between the list and the delete."""
-    c = Cluster(options, "older")
-    c.bins["n1"] = releases.programs(options, RELEASE)
-    with c, c.client() as client:
-        until("feature level 7", 30, lambda: c.status("n1")["level"] >= 7)
-        bad = "--where", "v=bad", "--timeout=3s", c.via_nodes
-
-        def lead(name):
-            c.tool("transfer-leader", name, c.via_nodes)
-
-        def update(value):
-            set_policy(c, "unique=json:id", "on-duplicate=update")
-            equal(client.put(json.dumps({"id": 0, "v": value}).encode()), job, "the id of the updated job")
-
-        lead("n1")
-        client.put(b'{"id":0,"v":"bad"}')
-        equal(c.tool.json("clear", "default", *bad, "--yes"), {"deleted": 1}, "a cluster without policies")
-        set_policy(c, "unique=json:id")
-        job = client.put(b'{"id":0,"v":"bad"}')
-        set_policy(c, "unique=none")  # the job keeps its key
-        client.put(b'{"v":"other"}')
-        equal(c.tool.json("clear", "default", "--grep=other", "--yes", c.via_nodes), {"deleted": 1}, "without unique")
-        for via in c.via_nodes, c.via_proxy:
-            equal(cleared_after(c, lambda: (update("bad"), set_policy(c, "unique=none")), via)[0], 1,
-                  "the exit status after a brief policy")
-            equal(cleared_after(c, lambda: update("bad"), via)[0], 1, "the exit status after a new policy")
-            set_policy(c, "on-duplicate=none")
-            c.tool("clear", "default", "--yes", via, code=1)
-            put_buried(client, 1)
-            equal(c.tool.json("clear", "default", "--state", "buried", "--yes", via), {"deleted": 1}, "buried jobs")
-            set_policy(c, "unique=none")
-        lead("n2")
-        equal(cleared_after(c, lambda: (lead("n1"), update("good")), *bad)[0], 1, "the exit status after a takeover")
-        equal(json.loads(client.peek(job)[1])["v"], "good", "the body")
-        with c.tool.using(c.via_nodes).dashboard() as url:
-            seen = shown(url, job)
-            update("better")
-            set_policy(c, "unique=none")
-            equal(call(url, "POST", f"delete?{seen}"), None, "the dashboard's delete of an earlier body")
-        equal(c.tool.json("clear", "default", "--yes", c.via_nodes), {"deleted": 1}, "a tube without updates")
 
 
 def the_dashboard_deletes_only_the_body_that_it_showed(options):
@@ -389,7 +344,6 @@ def beanstalkd_has_no_conditional_commands(options):
 if __name__ == "__main__":
     testing.main([clear_deletes_only_what_it_counted, clear_keeps_a_job_that_got_another_body,
                   clear_does_not_overtake_a_change_of_the_policies, clear_keeps_a_job_that_is_updated_meanwhile,
-                  an_older_leader_deletes_no_job_that_a_put_can_update,
                   the_dashboard_deletes_only_the_body_that_it_showed,
                   clears_of_keyed_jobs_run_together_and_stop_anywhere,
                   a_resent_batch_is_counted, two_movers_count_a_job_once, the_dashboard_counts_in_steps,

@@ -4,7 +4,7 @@
 import json
 import random
 
-from cbtest import dashboard, releases, testing
+from cbtest import dashboard, testing
 from cbtest.cluster import Cluster
 from cbtest.jobs import read_jobs
 from cbtest.testing import check, equal, say, until
@@ -59,10 +59,8 @@ def play(c, tool, tube, rng):
             yield words[0], done.returncode, done.stdout, jobs, [list(keys).index(job) for job in replies]
 
 
-def both_routes_have_the_same_effect(options, release=None):
+def both_routes_have_the_same_effect(options):
     c = Cluster(options, "routes", nodes=1, tls=True)
-    if release:
-        c.bins["n1"] = c.bins["p1"] = releases.programs(options, release)
     with c:
         await_level(c)
         tools = {"nodes": c.tool.using(c.via_nodes), "proxy": c.tool.using(c.via_proxy, COOLBEANS_IDENTITY="none")}
@@ -77,27 +75,6 @@ def both_routes_have_the_same_effect(options, release=None):
             for step, (by_nodes, by_proxy) in enumerate(zip(*seen, strict=True)):
                 equal(by_proxy, by_nodes, f"step {step} with {policy}")
             say(f"{policy}: {STEPS} actions are equal, of which {sum(step[1] for step in seen[0])} exit with 1")
-
-
-@releases.needs("0.5.0", "0.6.0", "0.7.0")
-def older_releases_have_the_same_effect(options):
-    for release in "0.5.0", "0.6.0", "0.7.0":
-        both_routes_have_the_same_effect(options, release)
-
-
-@releases.needs("0.2.0", "0.4.0")
-def older_clusters_get_the_fallbacks(options):
-    """0.4.0 has no operations on jobs, and 0.2.0 has no conditional commands either."""
-    for release in "0.2.0", "0.4.0":
-        c = Cluster(options, "fallbacks", nodes=1)
-        c.bins["n1"] = c.bins["p1"] = releases.programs(options, release)
-        with c, c.client() as client:
-            jobs = [client.put(b"job") for _ in range(9)]
-            client.reserve_job(jobs[-1])
-            for words, count in ((["bury", *jobs[:4]], 4), (["delete", "--force", jobs[0]], 1), (["kick", jobs[1]], 1),
-                                 (["clear", "default", "--state=buried", "-y"], 2), (["clear", "default", "-y"], 5)):
-                equal(list(c.tool.json(*words, c.via_proxy).values()), [count], f"{words} under {release}")
-            equal(list(read_jobs(client, jobs)), jobs[-1:], "the jobs left")
 
 
 @testing.long
@@ -157,6 +134,6 @@ def delete_takes_an_ordered_job_of_a_crashed_proxy(options):
 
 
 if __name__ == "__main__":
-    testing.main([both_routes_have_the_same_effect, older_releases_have_the_same_effect,
-                  older_clusters_get_the_fallbacks, an_outage_selects_no_fallback,
+    testing.main([both_routes_have_the_same_effect,
+                  an_outage_selects_no_fallback,
                   selections_and_the_dashboard_need_no_proxy, delete_takes_an_ordered_job_of_a_crashed_proxy])

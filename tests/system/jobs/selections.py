@@ -8,7 +8,7 @@ import json
 import random
 import time
 
-from cbtest import dashboard, releases, testing
+from cbtest import dashboard, testing
 from cbtest.cluster import Cluster
 from cbtest.jobs import read_jobs
 from cbtest.ports import free_address
@@ -303,7 +303,7 @@ def actions_take_the_listed_jobs(options):
 
 
 @testing.long
-def by_age_and_by_id(options, release=None):
+def by_age_and_by_id(options):
     def put_all(name):
         """Returns a ready job, a delayed one, a dead letter with a key, and a ready job with a key."""
         client.use("plain")
@@ -322,8 +322,6 @@ def by_age_and_by_id(options, release=None):
 
     gap_s = 12
     c = Cluster(options, "age", nodes=1)
-    if release:
-        c.bins["n1"] = c.bins["p1"] = releases.programs(options, release)
     with c, c.client() as client:
         tool = c.tool.using(c.via_nodes)
         tool("policy", "set", "keyed", "unique=json:id", "max-attempts=1", "dead-letter=dead")
@@ -348,11 +346,5 @@ def by_age_and_by_id(options, release=None):
               "bury does not count the delayed job")
 
 
-@releases.needs("0.5.0", "0.6.0", "0.7.0")
-def by_age_under_older_leaders(options):
-    for release in "0.5.0", "0.6.0", "0.7.0":
-        by_age_and_by_id(options, release)
-
-
 if __name__ == "__main__":
-    testing.main([actions_take_the_listed_jobs, by_age_and_by_id, by_age_under_older_leaders])
+    testing.main([actions_take_the_listed_jobs, by_age_and_by_id])

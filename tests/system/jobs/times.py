@@ -5,7 +5,7 @@ import datetime
 import json
 import time
 
-from cbtest import releases, testing
+from cbtest import testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
@@ -30,7 +30,7 @@ def put(client, tube, body=b"job"):
     return client.put(body)
 
 
-def by_the_last_failure(options, release=None):
+def by_the_last_failure(options):
     def put_all(n):
         return {**{tube: put(client, tube) for tube in ("buried", "mail", "retried")},
                 "keyed": put(client, "keyed", b"%d" % n), "again": put(client, "again")}
@@ -44,8 +44,6 @@ def by_the_last_failure(options, release=None):
                 client.release(job, delay=LONG_S * (tube != "mail"))
 
     c = Cluster(options, "times", nodes=1)
-    if release:
-        c.bins["n1"] = c.bins["p1"] = releases.programs(options, release)
     with c, c.client() as client:
         tool = c.tool.using(c.via_proxy)
         until("failures have times", 60,  # `group` needs the same feature level
@@ -69,9 +67,8 @@ def by_the_last_failure(options, release=None):
         tool("clear", "mail", "--failed", "--until", middle, "-y")
         equal(listed(tool, "dead"), [late["mail"]], "the dead letters")
         equal(tool.json("redrive", "mail", "--failed", "--since", middle), {"redriven": 1}, "the new dead letter")
-        if release != "0.4.0":  # it cannot kick a selection
-            tool("kick", "retried", "--retrying", "--since", middle)
-            equal(listed(tool, "retried", "--retrying"), [early["retried"]], "the retrying jobs")
+        tool("kick", "retried", "--retrying", "--since", middle)
+        equal(listed(tool, "retried", "--retrying"), [early["retried"]], "the retrying jobs")
         done = tool("clear", "buried", "--failed", "--older-than", middle, code=1)
         check("\n1 " in done.stderr, f"the prompt does not count the new failure: {done.stderr}")
         equal(tool.json("clear", "buried", "--failed", "--older-than", middle, "-y"),
@@ -97,12 +94,6 @@ def unique_jobs_are_retried_by_time(options):
         equal(tool.json("kick", *retrying), {"kicked": 1}, "a kick by the last failure")
         equal(listed(tool, "index", "--state", "ready"), [failed], "the kicked jobs")
         equal(tool.json("redrive", *dead), {"redriven": 1}, "a redrive by the last failure")
-
-
-@releases.needs("0.4.0", "0.5.0", "0.6.0", "0.7.0")
-def under_older_leaders(options):
-    for release in "0.4.0", "0.5.0", "0.6.0", "0.7.0":
-        by_the_last_failure(options, release)
 
 
 def a_job_that_fails_again_during_the_prompt(options):
@@ -161,6 +152,6 @@ def a_backup_has_only_the_times_of_puts(options):
 
 
 if __name__ == "__main__":
-    testing.main([by_the_last_failure, unique_jobs_are_retried_by_time, under_older_leaders,
+    testing.main([by_the_last_failure, unique_jobs_are_retried_by_time,
                   a_job_that_fails_again_during_the_prompt,
                   a_time_is_shown_as_it_was_read, a_backup_has_only_the_times_of_puts])

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The Laravel package sends error texts only to a proxy that supports them, and then uses its own tube again."""
 
-from cbtest import releases, testing
+from cbtest import testing
 from cbtest.laravel import PATIENCE_S, application
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
@@ -57,20 +57,5 @@ def beanstalkd_gets_none(options):
         fail_without_texts(app, client)
 
 
-@releases.needs("0.4.0")
-def older_proxies_get_none(options):
-    for may in "put+work", "work":
-        with application(options) as app:
-            producer, worker = free_address(), free_address()
-            app.c.add_proxy("old")
-            app.c.args["old"] += ["--namespace", f"shop={producer}", "--namespace", f"shop={worker},may={may}"]
-            app.c.bins["old"] = releases.programs(options, "0.4.0")
-            app.c.start("old")
-            app.connect(producer)
-            app.push("new Task('a')")
-            app.connect(worker)
-            fail_without_texts(app, app.client)
-
-
 if __name__ == "__main__":
-    testing.main([each_attempt_has_its_text, a_worker_needs_no_put, beanstalkd_gets_none, older_proxies_get_none])
+    testing.main([each_attempt_has_its_text, a_worker_needs_no_put, beanstalkd_gets_none])

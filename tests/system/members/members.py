@@ -176,19 +176,19 @@ def members_move_with_their_data(options):
         with Load(c) as load:
             until("puts", ENDS_S, lambda: load.count > 20)
             restart(c, ["n3"], True)
-            check("is n2, not n3" in run(c, "move", f"n3={c.grpc['n2']}", code=1), "a wrong address was taken")
-            run(c, "move", f"n3={c.grpc['n3']}")
+            check("is n2, not n3" in run(c, "member", "move", f"n3={c.grpc['n2']}", code=1), "a wrong address was taken")
+            run(c, "member", "move", f"n3={c.grpc['n3']}")
             until("n3 to count", ENDS_S, lambda: is_whole(c))
             run(c, "transfer-leader", "n3")
             before = load.count
             until("puts through the member that moved", ENDS_S, lambda: load.count > before + 20)
         home = dict(c.grpc)
         restart(c, c.founders, True)
-        run(c, "move", *(f"{name}={at}" for name, at in c.grpc.items()))
+        run(c, "member", "move", *(f"{name}={at}" for name, at in c.grpc.items()))
         until("a whole cluster", ENDS_S, lambda: is_whole(c))
         c.grpc["n1"] = home["n1"]  # where the proxy looks
         restart(c, c.founders, False)
-        run(c, "move", f"n1={home['n1']}")
+        run(c, "member", "move", f"n1={home['n1']}")
         until("a whole cluster after a restart", ENDS_S, lambda: is_whole(c))
         look(c, load.count)
 

@@ -7,7 +7,7 @@ import re
 import shlex
 import shutil
 
-from cbtest import releases, testing
+from cbtest import testing
 from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.ports import free_address
 from cbtest.repairs import copy_disk
@@ -138,42 +138,6 @@ def outrun_the_log(c):
             client.delete(client.put(b"job"))
 
 
-@releases.needs("0.3.0")
-def jobs_of_a_fork_from_before_the_upgrade_are_kept(options):
-    with Cluster(options, "upgraded", nodes=1, start=False) as c:
-        c.bins.update(dict.fromkeys(("n1", "n2", "n3"), releases.programs(options, "0.3.0")))
-        c.start_all()
-        c.stop("n1")
-        copy_disk(c.data["n1"], c.dir / "n1.snapshot")
-        for _ in range(4):  # a term that both sides have used would show the fork
-            c.kill("n1")
-            c.start("n1")
-            c.leader()
-        outrun_the_log(c)
-        c.grow("n2", "n3")
-        c.stop_all()
-        c.bins.clear()
-        reset(c, "n1")
-        c.start("n1", "p1")
-        c.client().put(b"only on n1")
-        c.stop("p1", "n1")
-        c.start("n2", "n3")
-        c.leader()
-        c.start("n1", "p1")
-        # n1 exits only if it begins another term before the leader reaches it.
-        until("n1 follows or exits", PATIENCE_S, lambda: c.lines("n1", "install.done") or not c.is_alive("n1"))
-        kept = c.data["n1"] / "state/replaced.1" if c.is_alive("n1") else c.data["n1"]
-        equal(int(c.client().stats()["current-jobs-ready"]), 0, "jobs in the cluster")
-        c.tool("backup", c.dir / "backup", "--data-dir", kept)
-        c.tool("restore", c.dir / "backup", "--tube", "default", c.via_nodes)
-        equal(c.client().reserve(5)[1], b"only on n1", "the restored job")
-        if c.is_alive("n1"):
-            until("doctor reports the folder", PATIENCE_S,
-                  lambda: "database_kept" in c.tool("doctor", "--json", c.via_nodes, code=None).stdout)
-            shutil.rmtree(kept)
-            equal(c.counter("n1", "replaced_bytes"), 0, "the size after the deletion")
-
-
 def crash_at_the_end_of_a_transfer(c, name):
     """Leaves the member with the leader's state and its old log. Returns the index of that state."""
     log, old_log = c.data[name] / "raft", c.dir / "raft.old"
@@ -238,4 +202,4 @@ if __name__ == "__main__":
                   the_tool_ignores_a_retired_host, a_backup_outlives_a_reset,
                   a_host_from_before_its_replacement_is_admitted_as_advised,
                   replace_waits_for_an_empty_node_to_find_the_cluster,
-                  jobs_of_a_fork_from_before_the_upgrade_are_kept, a_fetched_state_outlives_a_reset_of_the_others])
+                  a_fetched_state_outlives_a_reset_of_the_others])

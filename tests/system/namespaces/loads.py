@@ -188,12 +188,13 @@ def two_schedules_never_get_one_name(options):
         equal(c.schedules(), {"nightly": "blog/mail"}, "the schedules")
 
 
-@releases.needs("0.4.0")
+@testing.long
+@releases.needs(releases.LAST)
 def a_backup_of_the_last_release(options):
     old = Shared(options, "old")
-    old.bins["n1"] = old.bins["p1"] = programs = releases.programs(options, "0.4.0")
+    old.bins["n1"] = old.bins["p1"] = programs = releases.programs(options, releases.LAST)
     with old, Shared(options, "new") as c, c.client() as everything:
-        file, tool = c.dir / "backup", old.operator.using()
+        file = c.dir / "backup"
         old.operator.bin = programs
         old.operator("policy", "set", "shop/mail", "max-attempts=1", "dead-letter=failed")
         old.operator("policy", "set", "failed", "max-jobs=9")
@@ -206,11 +207,6 @@ def a_backup_of_the_last_release(options):
         shop.release(shop.reserve_job(shop.put(b"dead letter"))[0])
         old.app("blog").put(b"post")
         old.operator("backup", file)
-
-        for words in ("restore", file, "--add"), ("import", old.binlog("binlog", ["a"], 1)), ("export", "exported"):
-            tool.refuses("feature level 7", *words, "--namespace=shop")
-        with old.client() as client:
-            equal((client.put(b"next"), (old.dir / "exported").exists()), (4, False), "the next id, and the export")
 
         own = {"hourly": "blog/own", "shop/nightly": "shop/own", "weekly": "shop/own"}
         for name, tube in own.items():

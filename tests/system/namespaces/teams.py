@@ -6,7 +6,7 @@
 import json
 import re
 
-from cbtest import manual, releases, testing
+from cbtest import manual, testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import DIRECT, Cluster
 from cbtest.ports import free_address
@@ -175,23 +175,7 @@ def each_change_names_its_author(options):
         equal(sorted(actions(c, "/operator/alice")), ["backup", "delete", "set-policies", "set-schedules"], "her lines")
 
 
-@releases.needs("0.4.0")
-def an_earlier_release_is_not_asked(options):
-    c = Cluster(options, "earlier", nodes=1, tls=True)
-    c.bins["n1"] = releases.programs(options, "0.4.0")
-    with c, c.client() as client:
-        job = client.put(b"job")
-        c.tool("delete", job, "--namespace", "shop", "--timeout", "1s", code=1)
-        equal(c.tool("tubes", "--namespace", "shop", "--timeout", "1s", code=1).stdout, "", "the tubes")
-        for role in "team", "viewer":
-            c.tool("cluster", "bundle", "--dir", c.tls.ca, role, role, "--namespace", "shop")
-            equal(c.tool("tubes", "--timeout", "1s", identity=c.tls.bundle(role), code=1).stdout, "",
-                  f"a {role}'s tubes")
-        check(c.lines("n1", "tls.refused"), "the node has not refused the bundles")
-        c.tool("delete", job, c.via_proxy)  # through the proxy, below feature level 7
-
-
 if __name__ == "__main__":
     testing.main([the_same_files_serve_two_namespaces, the_last_entries_are_for_small_namespaces,
                   the_dashboard_names_foreign_dead_letters, a_retired_namespace_is_omitted,
-                  each_change_names_its_author, an_earlier_release_is_not_asked, manual.check_all_run])
+                  each_change_names_its_author, manual.check_all_run])

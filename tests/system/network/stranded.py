@@ -225,24 +225,10 @@ def the_leader_is_upgraded_first(net):
     upgrade_beside_a_stranded_proxy(net, "n1", "n3", "n2")
 
 
-@releases.needs("0.7.0")
-def that_firewall_on_the_only_upgraded_member(net):
-    """Followers of 0.7.0 cannot report past the firewall."""
-    s = Site(net, has_app=False, programs=releases.programs(net, "0.7.0"))
-    s.c.stop("n1")
-    del s.c.bins["n1"]
-    s.c.start("n1")
-    s.c.wait_caught_up("n1")
-    s.c.tool("transfer-leader", "n1", "--force", s.c.via_nodes)
-    s.serve(3, 0, 1, 2)
-    s.drop(*all_but_raft_of(s.hosts[0]))
-    s.recovers(lambda: s.clients[1].put(b"job"), kept=(1, 2))
-
-
 lab.main([a_path_that_drops_large_puts, a_new_firewall, a_path_that_drops_large_replies,
           a_firewall_that_passes_only_raft, a_member_behind_that_firewall_wins_an_election,
           the_leader_restarts_beside_only_that_member, a_transfer_makes_that_member_the_leader,
           that_firewall_on_the_leader_of_three_hosts, that_firewall_on_a_follower_of_three_hosts,
           a_firewall_between_all_members,
           a_followers_broken_host_does_not_get_to_lead, a_proxy_that_reaches_one_follower,
-          its_member_is_upgraded_first, the_leader_is_upgraded_first, that_firewall_on_the_only_upgraded_member])
+          its_member_is_upgraded_first, the_leader_is_upgraded_first])

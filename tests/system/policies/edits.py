@@ -8,7 +8,7 @@ Workers that use reserve-job still dead-letter a failing job.
 import pathlib
 
 import read_backup
-from cbtest import releases, testing
+from cbtest import testing
 from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.testing import check, equal, until
 
@@ -139,20 +139,9 @@ def the_stored_backup_restores(options):
         check_rights(c)
 
 
-@releases.needs("0.7.0")
-def an_older_cluster_gets_the_job_as_if_it_were_new(options):
-    with Cluster(options, "edits-old", nodes=1, start=False) as c:
-        c.bins["n1"] = releases.programs(options, "0.7.0")
-        with c.start_all().client() as client:
-            c.tool("restore", STORED, c.via_nodes)
-            equal(stats(client, EDITED, "state", "reserves", "releases"), ["delayed", 0, 0], "the edited job")
-        equal(retrying(c), [], "the retrying jobs")
-
-
 if __name__ == "__main__":
     p = testing.parser(__doc__)
     p.add_argument("--make", action="store_true")
     testing.main([it_spans_a_failover_and_a_restart, the_tool_omits_it_from_the_attempts,
                   a_worker_by_id_uses_up_the_attempts, work_dead_letters_after_a_lost_connection,
-                  a_backup_holds_the_right, a_redrive_needs_no_newer_format, the_stored_backup_restores,
-                  an_older_cluster_gets_the_job_as_if_it_were_new], testing.parse(p))
+                  a_backup_holds_the_right, a_redrive_needs_no_newer_format, the_stored_backup_restores], testing.parse(p))

@@ -10,7 +10,7 @@ import pathlib
 import re
 import time
 
-from cbtest import releases, testing
+from cbtest import testing
 from cbtest.cluster import DIRECT, PATIENCE_S, Cluster
 from cbtest.testing import check, equal, until
 
@@ -249,22 +249,6 @@ def the_stored_backup_restores(options):
         check_restored(c)
 
 
-@releases.needs("0.8.0")
-def an_older_cluster_refuses(options):
-    with Cluster(options, "moves-old", nodes=1, start=False) as c:
-        c.bins["n1"] = releases.programs(options, "0.8.0")
-        with c.start_all().client() as client:
-            c.tool("restore", STORED, "--no-policies", c.via_nodes)
-            equal(stats(client, MOVED, "tube", "state", "pri"), ["slow", "ready", 3], "the restored job")
-            job = client.put(b"x", delay=HOUR)
-            client.ask(f"coolbeans-move {job} - 0", "INTERNAL_ERROR")
-            client.pause_tube("default", HOUR)  # the error comes before any prompt
-            for words in ((job, c.via_proxy), (job, c.via_nodes), (job, "--to=other", c.via_nodes),
-                          ("default", c.via_nodes)):
-                c.tool.refuses("upgrade", "move", "--delay=0", *words)
-            check_due(client, job, HOUR)
-
-
 if __name__ == "__main__":
     p = testing.parser(__doc__)
     p.add_argument("--make", action="store_true")
@@ -273,4 +257,4 @@ if __name__ == "__main__":
                   no_job_leaves_a_pause_unnoticed, pauses_of_many_origins_are_found,
                   a_dead_letter_outside_the_namespace_has_its_group,
                   a_team_learns_of_dead_letters_that_it_does_not_bury, a_backup_holds_them,
-                  the_stored_backup_restores, an_older_cluster_refuses], testing.parse(p))
+                  the_stored_backup_restores], testing.parse(p))

@@ -5,14 +5,12 @@ import concurrent.futures
 import signal
 import time
 
-from cbtest import releases, slow_disks, testing
-from cbtest.cluster import Cluster
+from cbtest import releases, testing
 from cbtest.measure import Peaks
 from cbtest.testing import check, equal, say, until
 from workload import MIB, delete_many, put_many, small_cluster, wait_healthy
 
 PROXIES, FROZEN = 100, 50
-RELEASES = "0.1.0", "0.2.0", "0.3.0", "0.4.0"
 BURST_BYTES = 4 * MIB  # of each proxy; together more than a node's limit
 SIZES = 8000, 60_000, 4 * MIB
 PATIENCE_S = 300
@@ -130,44 +128,13 @@ def with_tls(options):
         bursts(c, SIZES)
 
 
-@releases.needs(*RELEASES)
+@releases.needs(releases.LAST)
 def released_proxies(options):
-    programs = [releases.programs(options, version) for version in RELEASES]
-    with fleet(options, "released", bins={f"p{i + 1}": programs[i % len(programs)] for i in range(PROXIES)}) as c:
+    programs = releases.programs(options, releases.LAST)
+    with fleet(options, "released", bins={f"p{i + 1}": programs for i in range(PROXIES)}) as c:
         bursts(c, SIZES)
 
 
-@releases.needs("0.4.0")
-def released_proxies_wait_for_a_stalled_disk(options):
-    """A proxy whose job has arrived falls silent, and then reconnects. Neither may let further jobs in."""
-    flags = *NODE_FLAGS, "--memory-limit", "256m", "--session-timeout", "120s"
-    with Cluster(options, "stalled", *flags, start=False, proxies=20, proxy_args=PROXY_FLAGS) as c:
-        c.bins.update({f"p{i + 1}": releases.programs(options, "0.4.0") for i in range(20)})
-        slow_disks.make_slowable(c).start_all()
-        clients = [c.client(name, PATIENCE_S) for name in c.proxies]
-        for client in clients:
-            client.put(b"attached")
-        leader = c.leader()
-        idle = c.memory(leader)[0]
-        for name in c.names:
-            slow_disks.slow(c, name, added_s=25)
-        futures = start_each(lambda client: put_many(client, 1, 4 * MIB), clients)
-        time.sleep(22)  # memory must not grow, so no state can be awaited; the fault added 9 MiB every 3 s
-        grown = (c.memory(leader)[0] - idle) // MIB
-        say(f"the leader has grown by {grown} MiB")
-        check(grown < 70, "the leader took jobs that it could not store")
-
-        frozen = list(c.proxies)[:10]  # they must lose their turns, and not their sessions
-        for name in frozen:
-            c.signal(name, signal.SIGSTOP)
-        for name in c.names:
-            slow_disks.slow(c, name)
-        until("the puts of the others", 80, lambda: all(future.done() for future in futures[len(frozen):]))
-        for name in frozen:
-            c.signal(name, signal.SIGCONT)
-        equal(sum(map(len, results(futures))), len(clients), "accepted puts")
-
-
 if __name__ == "__main__":
-    testing.main([a_follower_restarts_in_each_burst, released_proxies_wait_for_a_stalled_disk, without_tls, with_tls,
+    testing.main([a_follower_restarts_in_each_burst, without_tls, with_tls,
                   released_proxies])

@@ -1,6 +1,5 @@
 cb_system_test(commands e2e)
 cb_system_test(faults e2e)
 cb_system_test(faults_long long SCRIPT faults.py TIMEOUT 900 ARGS --kills 30)
-cb_system_test(old_release long)
 cb_system_test(stored e2e)
 cb_system_test(scale long ALONE)

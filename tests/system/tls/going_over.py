@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Upgrades a 0.1.0 cluster with --insecure to the current programs with TLS, host by host and under load. No job is
-lost, no client sees an error, and only the clients of a restarted proxy reconnect."""
+"""Upgrades the last release's cluster with --insecure to the current programs with TLS, host by host and under load.
+No job is lost, no client sees an error, and only the clients of a restarted proxy reconnect."""
 
 from cbtest import releases, testing
 from cbtest.bundles import Bundles
@@ -31,11 +31,11 @@ def exchange(c, tls, load, i, name):
     load.work_on()
 
 
-@releases.needs("0.1.0")
+@releases.needs(releases.LAST)
 def going_over(options):
     with Cluster(options, "going-over", "--insecure", proxies=2, start=False) as c:
         tls = Bundles(c)
-        c.bins = dict.fromkeys([*c.names, *c.proxies], releases.programs(options, "0.1.0"))
+        c.bins = dict.fromkeys([*c.names, *c.proxies], releases.programs(options, releases.LAST))
         for name in c.names:
             c.data[name] = tls.data(name)
             c.data[name].parent.mkdir(parents=True)

@@ -178,23 +178,19 @@ def a_revocation_is_never_undone(options):
         check(is_served(c, c.tls.bundle("admin")) and not is_served(c, first), "a list applies to another CA's names")
 
 
-@releases.needs("0.5.0")
+@testing.long
+@releases.needs(releases.LAST)
 def beside_the_last_release(options):
     with Cluster(options, "mixed", tls=True, start=False) as c:
-        old = c.bins["n3"] = c.bins["p1"] = releases.programs(options, "0.5.0")
+        old = c.bins["n3"] = c.bins["p1"] = releases.programs(options, releases.LAST)
         subprocess.run([old / "coolbeans", "cluster", "bundle", "--dir", c.tls.ca, "operator", "ann"], check=True)
         for host in c.names:
             c.tls.install(host)
             c.tls.install(host, bundle=revoke(c, "ann"))
         c.start_all()
         c.tls.whole()
-        expect(c, "revocation_unsupported n3")
-        check(not is_served(c, c.tls.bundle("ann")), "a bundle of that release is served")
-        del c.bins["n3"]
-        c.stop("n3")
-        c.start("n3")
-        c.tls.whole()
         expect(c)
+        check(not is_served(c, c.tls.bundle("ann")), "a bundle of that release is served")
 
 
 if __name__ == "__main__":

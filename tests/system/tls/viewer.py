@@ -3,7 +3,7 @@
 
 import grpc
 
-from cbtest import dashboard, releases, rpc, testing
+from cbtest import dashboard, rpc, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 from cbtest.tool import Tool
@@ -67,15 +67,5 @@ def a_dashboard_follows_a_renewal(options):
         until("a new connection", 60, lambda: user.status("GET", "jobs?tube=default") == 200)
 
 
-@releases.needs("0.2.0", "0.3.0")
-def earlier_releases_refuse_it(options):
-    for version in "0.2.0", "0.3.0":
-        with Cluster(options, version, nodes=1, proxies=0, tls=True, start=False) as c:
-            c.bins["n1"] = releases.programs(options, version)
-            c.start_all()
-            equal(set(call_all(c, issue(c)).values()), {grpc.StatusCode.UNAVAILABLE}, f"the statuses of {version}")
-            c.wait_for_line("n1", "tls.refused", "role")
-
-
 if __name__ == "__main__":
-    testing.main([reads_and_changes_nothing, a_dashboard_follows_a_renewal, earlier_releases_refuse_it])
+    testing.main([reads_and_changes_nothing, a_dashboard_follows_a_renewal])

@@ -1,6 +1,5 @@
 cb_system_test(stored e2e)
 cb_system_test(releases_data e2e TIMEOUT 600)
-cb_system_test(mixed_start long)
 foreach(version IN LISTS CB_RELEASES)
   cb_label_of_release(label ${version})
   string(REGEX REPLACE "\\.0$" "" name from_${version})

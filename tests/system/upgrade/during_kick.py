@@ -33,9 +33,9 @@ def check_kicked(c, tube, bodies):
 
 
 @releases.needs(releases.LAST)
-def upgrade(options, version=releases.LAST):
+def upgrade(options):
     with Cluster(options, "during-kick", proxies=2, start=False) as c:
-        c.bins = dict.fromkeys([*c.names, *c.proxies], releases.programs(options, version))
+        c.bins = dict.fromkeys([*c.names, *c.proxies], releases.programs(options, releases.LAST))
         c.start_all()
         c.tool("policy", "set", "flood-*", "expire=24h", c.via_nodes)  # so that a kick changes each job's record
         kept = Kept(c)
@@ -59,11 +59,5 @@ def upgrade(options, version=releases.LAST):
         check(not found, "\n".join(found))
 
 
-@releases.needs("0.7.0")
-def from_the_old_order(options):
-    """0.7.0 does not kick in the order of ids."""
-    upgrade(options, "0.7.0")
-
-
 if __name__ == "__main__":
-    testing.main([upgrade, from_the_old_order])
+    testing.main([upgrade])

@@ -289,8 +289,8 @@ def abbreviations(options):
         return {*names, *(start for start in starts if starts.count(start) == 1)}
 
     old, new = (tool_calls.commands(folder) for folder in (releases.programs(options, options.release), options.bin))
-    equal([f"{name} --{lost}" for name in old for lost in unique(old[name]["options"]) - unique(new[name]["options"])],
-          [], "options that are refused now")
+    lost = {f"{name} --{word}" for name in old for word in unique(old[name]["options"]) - unique(new[name]["options"])}
+    equal(uncorrected("options", lost), set(), "options that are refused now")
 
 
 if __name__ == "__main__":

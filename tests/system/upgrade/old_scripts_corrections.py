@@ -5,9 +5,15 @@ They have their own file so that a new one leaves the stored outcomes of that re
 
 import re
 
-# (a pattern for the case, a pattern for its difference, words of its row in docs/reference/releases.md), such as
-# (r"^policy apply policies\.txt$", "exit status is 0, not 1", "`policy apply` with a lower `keep`")
-CORRECTIONS: list[tuple[str, str, str]] = []
+# (a pattern for the case, a pattern for its difference, words of its row in docs/reference/releases.md)
+CORRECTIONS: list[tuple[str, str, str]] = [
+    (r"^restore .*--tube emails", r"has (tube failed: |job )", "It also loads the dead letters"),
+    (r"GET overview", r"lacks GET overview\S*\.tracks_failures", "`tracks_failures`"),
+    (r"POST clear", r"lacks POST clear\S*\.(deleted|next)\b", "`deleted` and `next`"),
+    (r"^options$", r"^(install --[ft]|(kick|bury|clear|redrive) --s|redrive --o|doctor --t)$", "`--s`, `--o`, `--t`"),
+    (r"^options$", r"^(member (list|add|move) --f|(member (list|move|remove)|transfer-leader) --no)",
+     "`--force` and `--no-wait`"),
+]
 
 
 def uncorrected(name, differences):

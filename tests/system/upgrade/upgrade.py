@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A rolling upgrade from an earlier release under load: no job is lost or changed, no client sees an error, and only
+"""A rolling upgrade from the last release under load: no job is lost or changed, no client sees an error, and only
 the clients of a restarted proxy reconnect. One node is also downgraded, with an empty directory."""
 
 import random
@@ -14,10 +14,8 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, say, until
 
 PUT_MAX_S = 2
-FOLLOWS_S = 30
 PROXIES = 2
 LEVEL = 11  # of the present programs
-REFUSAL_STATUS = {"0.1.0": 1, "0.2.0": 78}  # of each release, on a newer data directory
 DAY_S = 86400
 PASSES = ("age", "time-left")  # of a job that nobody touches
 
@@ -30,14 +28,10 @@ def restart_upgraded(c, name):
         c.wait_caught_up(name)
 
 
-def go_back(c, name, old, refusal_status):
-    """The old program refuses the new one's files, so the node joins again."""
+def go_back(c, name, old):
+    """As the manual has it: the node joins again with an empty directory."""
     c.stop(name)
     c.bins[name] = old
-    c.start(name)
-    equal(c.process[name].wait(FOLLOWS_S), refusal_status, "the exit status of the old program on the new one's directory")
-    words = c.lines(name, "fatal: ")[-1]
-    check("run the newer coolbeans" in words, f"what it says: {words}")
     shutil.rmtree(c.data[name])
     c.joiners.add(name)
     c.start(name)
@@ -50,15 +44,6 @@ def too_old_to_join(c, old):
     c.bins["n4"] = old
     c.start("n4")
     c.tool.refuses("is too old for this cluster", "add", c.members("n4"), members)
-
-
-def policies_wait_for(c, old_names):
-    """Whichever release leads, the tool names the members that lack policies."""
-    def names_them():
-        error = c.tool.refuses("needs feature level 3", "policy", "set", "t", "max-jobs=1", c.via_nodes).stderr
-        return {name for name in c.names if name in error.rpartition("upgrade ")[2]} == old_names
-    until(f"policy set names {old_names}", 30, names_them)
-    equal(c.tool.json("policy", "list", c.via_nodes)["policies"], [], "policies")
 
 
 class Kept:
@@ -176,8 +161,9 @@ def exchange(c, kept, load, name):
         f"the longest put took {load.longest_put():.3f} s")
 
 
+@releases.needs(releases.LAST)
 def upgrade(options):
-    old, old_level = releases.programs(options, options.release), releases.TABLE[options.release].level
+    old, old_level = releases.programs(options, releases.LAST), releases.TABLE[releases.LAST].level
     with Cluster(options, "upgrade", proxies=PROXIES, start=False) as c:
         c.bins = dict.fromkeys([*c.names, *c.proxies], old)
         kept = Kept(c.start_all())
@@ -188,18 +174,15 @@ def upgrade(options):
             load.work_on()
             first = rng.choice(c.names)
             exchange(c, kept, load, first)
-            go_back(c, first, old, REFUSAL_STATUS[options.release])
+            go_back(c, first, old)
             say(f"{first} is back")
             for name in order:
-                if name in c.names:
-                    policies_wait_for(c, set(c.names) & set(c.bins))
                 exchange(c, kept, load, name)
             for name in c.names:  # every thousand entries
                 until(f"{name} has compared its state", 30, lambda: c.counter(name, "digests_same"))
                 equal(c.counter(name, "digests_differ"), 0, f"other states that {name} saw")
             for name in c.names:
                 until(f"{name} writes what all can read now", 10, lambda: c.status(name)["level"] == LEVEL)
-        c.tool("policy", "set", "t", "max-jobs=1", c.via_nodes)
         if old_level < LEVEL:
             too_old_to_join(c, old)
         check(load.longest_put() < PUT_MAX_S, f"a put took {load.longest_put():.3f} s")
@@ -209,8 +192,4 @@ def upgrade(options):
 
 
 if __name__ == "__main__":
-    parser = testing.parser(__doc__)
-    parser.add_argument("--release", choices=REFUSAL_STATUS, default="0.1.0", help="the version to upgrade from")
-    chosen = testing.parse(parser)
-    releases.skip_without(chosen.release)
-    testing.main([upgrade], chosen)
+    testing.main([upgrade])

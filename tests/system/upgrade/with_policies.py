@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A rolling upgrade from 0.3.0 or later under load, with policies. Their results stay those of the old release until
+"""A rolling upgrade from the last release under load, with policies. Their results stay those of the old release until
 the last node is upgraded, and their stored state stays in force afterwards. Old proxies work with the new nodes, and
 hand their clients over to the new proxy. A release with the same feature level also takes them back."""
 
@@ -15,15 +15,11 @@ from cbtest.load import Loads
 from cbtest.service import Service
 from cbtest.testing import check, equal, say, until
 
-RECEIPTS = 6  # the feature level of resend-window and groups
 POLICIES = {
-    "load-*": ["dedup-window=1h", "unique=body", "max-attempts=1000"],
+    "load-*": ["dedup-window=1h", "resend-window=1h", "unique=body", "max-attempts=1000"],
     "once": ["dedup-window=1h"],
     "sync": ["unique=json:user"],
     "mail": ["max-attempts=2", "dead-letter=failed"],
-}
-LATER_POLICIES = {  # they need RECEIPTS
-    "load-*": ["resend-window=1h"],
     "handed": ["resend-window=1h"],
     "ledger": ["group=json:user", "ordered=yes"],
 }
@@ -46,13 +42,12 @@ class Policies:
                 getattr(client, then)(job)
             return job
 
-    def add(self, level):
+    def add(self):
         body = b'{"user":%d}' % next(self.numbers)
         self.remembered[body] = self.put("once", body, "delete")
         self.waiting[body] = self.put("sync", body)
         self.failed_once.append(self.put("mail", body, "release"))
-        if level >= RECEIPTS:
-            self.blocked = self.put("ledger", body, "bury"), self.put("ledger", body)
+        self.blocked = self.put("ledger", body, "bury"), self.put("ledger", body)
 
     def check_order(self, client):
         client.watch_only(["ledger"])
@@ -62,7 +57,7 @@ class Policies:
             equal(client.reserve(PATIENCE_S)[0], job, "the next job of the ordered group")
             client.delete(job)
 
-    def check(self, level):
+    def check(self):
         equal({body: self.put("once", body) for body in self.remembered}, self.remembered, "ids from dedup-window")
         equal({body: self.put("sync", body) for body in self.waiting}, self.waiting, "ids from unique")
         with self.c.client() as client:
@@ -74,7 +69,7 @@ class Policies:
                 self.check_order(client)
         self.failed_once, self.blocked = [], None
         body = b"buried %d" % next(self.numbers)
-        equal(self.put("once", body, "bury") != self.put("once", body), level >= RECEIPTS, "a bury ends the window")
+        check(self.put("once", body, "bury") != self.put("once", body), "a bury has not ended the window")
 
 
 def levels(c):
@@ -88,14 +83,8 @@ def check_equal_states(c, seconds=60):
 
 
 def the_level_waits(c, old_level, old_names):
-    """The leader is a new node, which knows every member's release when it names the old ones."""
-    def names_them():
-        error = c.tool.refuses(f"needs feature level {RECEIPTS}", "policy", "set", "t", "resend-window=1m",
-                               c.via_nodes).stderr
-        return {name for name in c.names if name in error.rpartition("upgrade ")[2]} == old_names
+    """A new node leads, and must not raise the feature level beside an old member."""
     c.tool("transfer-leader", min(set(c.names) - old_names), "--force", c.via_nodes)
-    if old_level < RECEIPTS:
-        until(f"policy set names {old_names}", PATIENCE_S, names_them)
     equal(levels(c), {old_level}, "the feature levels")
 
 
@@ -125,11 +114,6 @@ def hand_over(c, proxy, programs):
         holder.delete(held)
 
 
-def set_policies(c, policies):
-    for pattern, keys in policies.items():
-        c.tool("policy", "set", pattern, *keys, c.via_nodes)
-
-
 def start(c, old, old_level):
     """Starts the old release. Returns the proxy p2, which has a descriptor store."""
     c.bins = dict.fromkeys([*c.names, "p1"], old)
@@ -140,17 +124,16 @@ def start(c, old, old_level):
     proxy.configure(nodes=c.addresses(), listen=proxy.address)
     proxy.start()
     until(f"feature level {old_level}", PATIENCE_S, lambda: levels(c) == {old_level})
-    set_policies(c, POLICIES)
-    if old_level >= RECEIPTS:
-        set_policies(c, LATER_POLICIES)
+    for pattern, keys in POLICIES.items():
+        c.tool("policy", "set", pattern, *keys, c.via_nodes)
     return proxy
 
 
 def upgrade_nodes(c, old, old_level, order, load, policies):
     def stage(what):
         load.work_on()
-        policies.check(old_level)
-        policies.add(old_level)
+        policies.check()
+        policies.add()
         say(what)
 
     stage("all nodes run the old release")
@@ -169,17 +152,17 @@ def upgrade_nodes(c, old, old_level, order, load, policies):
     until(f"feature level {LEVEL}", PATIENCE_S, lambda: levels(c) == {LEVEL})
 
 
+@releases.needs(releases.LAST)
 def upgrade(options):
-    old, old_level = releases.programs(options, options.release), releases.TABLE[options.release].level
+    old, old_level = releases.programs(options, releases.LAST), releases.TABLE[releases.LAST].level
     with Cluster(options, "with-policies", start=False) as c:
         proxy = start(c, old, old_level)
         kept, policies = Kept(c), Policies(c)
         with Loads(c, options.seed) as load:
             order = random.Random(options.seed).sample(c.names, len(c.names))
             upgrade_nodes(c, old, old_level, order, load, policies)
-            set_policies(c, LATER_POLICIES)
             load.work_on()
-            policies.check(LEVEL)
+            policies.check()
             say(f"old proxies work at feature level {LEVEL}")
             for programs in [c.bin, old, c.bin] if old_level == LEVEL else [c.bin]:
                 hand_over(c, proxy, programs)
@@ -202,8 +185,4 @@ def upgrade(options):
 
 
 if __name__ == "__main__":
-    parser = testing.parser(__doc__)
-    parser.add_argument("--release", choices=releases.TABLE, default=releases.LAST, help="the version to upgrade from")
-    chosen = testing.parse(parser)
-    releases.skip_without(chosen.release)
-    testing.main([upgrade], chosen)
+    testing.main([upgrade])
