@@ -35,7 +35,7 @@ def build(commit):
         folder.mkdir(parents=True, exist_ok=True)
         archive = subprocess.run(["git", "archive", commit], cwd=ROOT, check=True, stdout=subprocess.PIPE).stdout
         subprocess.run(["tar", "x", "-C", folder], input=archive, check=True)
-        for words in (["--preset", "release", "-DCB_TESTS=OFF", *releases.compiler_options(folder)],
+        for words in (["--preset", "release", "-DCB_TESTS=OFF"],
                       ["--build", "--preset", "release"]):
             subprocess.run(["cmake", *words], cwd=folder, env=releases.ENVIRONMENT, check=True, stdout=subprocess.DEVNULL)
     return binaries

@@ -1,4 +1,4 @@
-"""Each long test runs in the release check or in one part of the hunt. The release check needs only the last release.
+"""Each long test runs in the release check or in one part of the hunt.
 
 usage: long_tests.py BUILD_DIR
 """
@@ -9,7 +9,7 @@ import re
 import subprocess
 import sys
 
-from cbtest import ROOT, releases
+from cbtest import ROOT
 
 TABLE = "tests/hunt.txt"
 
@@ -27,9 +27,6 @@ def main(build):
         labels = set(properties.get("LABELS", ()))
         if "long" in labels and len(labels) != 2:
             findings.append(f"{name} must run in one place, but has the labels {sorted(labels)}; see {TABLE}")
-        earlier = set(properties.get("FIXTURES_REQUIRED", ())) & set(releases.TABLE) - {releases.LAST}
-        if "release" in labels and earlier:
-            findings.append(f"{name} needs the release {min(earlier)}; add it to the part old-releases in {TABLE}")
     return "\n".join(findings) or 0
 
 

@@ -6,57 +6,25 @@ Prints CMake code for tests/system/CMakeLists.txt. The marks are @testing.long, 
 """
 
 import ast
-import dataclasses
 import pathlib
 import sys
 from collections.abc import Iterator
 
 from cbtest import releases
 
-LABELS = ("short", "e2e", "long")  # a function gets the last one that its script or one of its marks has
+
+def _part(function: ast.FunctionDef) -> str | None:
+    """Returns the part of the script's tests that runs the function, or None if it has no mark."""
+    marks = {ast.unparse(getattr(mark, "func", mark)).rpartition(".")[2]: mark for mark in function.decorator_list}
+    if isinstance(needs := marks.get("needs"), ast.Call):
+        if [ast.unparse(argument) for argument in needs.args] not in (["releases.LAST"], [repr(releases.LAST)]):
+            raise ValueError(f"line {needs.lineno}: a test may run only the last release, {releases.LAST}")
+        return "last_long" if "long" in marks else "last"
+    return next((label for label in ("long", "e2e") if label in marks), None)
 
 
-@dataclasses.dataclass(frozen=True)
-class Marks:
-    label: str
-    versions: tuple[str, ...]
-
-
-def _versions(argument: ast.expr, module: ast.Module) -> Iterator[str]:
-    """Resolves a version, releases.LAST, a tuple of those, or a constant of the script that is one of those."""
-    constants = {ast.unparse(node.targets[0]): node.value for node in module.body if isinstance(node, ast.Assign)}
-    match argument:
-        case ast.Constant(str(version)) if version in releases.TABLE:
-            yield version
-        case ast.Attribute(ast.Name("releases"), "LAST"):
-            yield releases.LAST
-        case ast.Starred(value):
-            yield from _versions(value, module)
-        case ast.Tuple(items):
-            yield from (version for item in items for version in _versions(item, module))
-        case ast.Name(name) if name in constants:
-            yield from _versions(constants[name], module)
-        case _:
-            raise ValueError(f"line {argument.lineno}: {ast.unparse(argument)} is not a version of tests/releases.txt")
-
-
-def _marks(function: ast.FunctionDef, module: ast.Module) -> Marks | None:
-    labels: list[str] = []
-    versions: list[str] = []
-    for mark in function.decorator_list:
-        name = ast.unparse(getattr(mark, "func", mark)).rpartition(".")[2]
-        if name in LABELS:
-            labels.append(name)
-        elif name == "needs" and isinstance(mark, ast.Call):
-            versions += [version for argument in mark.args for version in _versions(argument, module)]
-    # CI has time to build only the last release, and only beside the tests without sanitizers.
-    labels += ["e2e" if version == releases.LAST else "long" for version in versions]
-    return Marks(max(labels, key=LABELS.index), tuple(versions)) if labels else None
-
-
-def marked(module: ast.Module) -> dict[str, Marks]:
-    return {node.name: marks for node in module.body
-            if isinstance(node, ast.FunctionDef) and (marks := _marks(node, module))}
+def marked(module: ast.Module) -> dict[str, str]:
+    return {node.name: part for node in module.body if isinstance(node, ast.FunctionDef) and (part := _part(node))}
 
 
 def listed(module: ast.Module) -> list[str]:
@@ -72,8 +40,8 @@ def as_cmake(script: pathlib.Path) -> Iterator[str]:
     yield f'set("{script}/marked" {" ".join(functions)})'
     # A script that starts its tests in another way has no list, and may have any functions.
     yield f'set("{script}/has_unmarked" {not tests or not functions.keys() >= set(tests)})'
-    for name, marks in functions.items():
-        yield f'set("{script}/{name}" {marks.label} {" ".join(marks.versions)})'
+    for name, part in functions.items():
+        yield f'set("{script}/{name}" {part})'
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
-"""Reads tests/releases.txt, and builds the programs of a release from git history, once for each host.
+"""Reads tests/releases.txt, and builds the programs of the last release from git history, once for each host.
 
-    tests/run -m cbtest.releases VERSION
+    tests/run -m cbtest.releases
 
 Prints the folder of the programs. It is in ~/.cache/coolbeans, or in $CBTEST_CACHE.
 """
@@ -10,7 +10,6 @@ import fcntl
 import os
 import shutil
 import subprocess
-import sys
 
 from cbtest import CACHE, ROOT, testing
 
@@ -24,7 +23,7 @@ def read_table(text):
 
 
 TABLE = read_table((ROOT / "tests/releases.txt").read_text())
-LAST = list(TABLE)[-1]  # a test that needs a release without some feature names a fixed version instead
+LAST = list(TABLE)[-1]  # the only one that tests run
 GIT = ["git", "-C", ROOT, "-c", "safe.directory=*"]
 CANNOT_LOAD = 127  # the exit status of the dynamic linker
 PROGRAMS = ("coolbeans-node", "coolbeans-proxy", "coolbeans")
@@ -40,18 +39,12 @@ def skip_without(version):
         testing.skip(f"commit {commit} is not in this clone; run 'git fetch --unshallow'")
 
 
-def needs(*versions):
-    """Marks a test function that runs these releases. CTest builds them first; see cbtest.marks."""
+def needs(version):
+    """Marks a test function that runs the last release. CTest builds it first; see cbtest.marks."""
     def mark(test):
-        test.precondition = lambda: [skip_without(version) for version in versions]
+        test.precondition = lambda: skip_without(version)
         return test
     return mark
-
-
-def compiler_options(source):
-    """Returns options of CMake. C17 commits were written for Debian's GCC, whose `= {0}` clears a whole union."""
-    is_c17 = "CMAKE_C_STANDARD 17" in (source / "cmake/options.cmake").read_text()
-    return ["-DCMAKE_C_COMPILER=/usr/bin/gcc"] if is_c17 else []
 
 
 def _build(into, commit):
@@ -63,7 +56,7 @@ def _build(into, commit):
     launcher.write_text(UNOPTIMISED)
     launcher.chmod(0o755)
     for words in (["-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCB_TESTS=OFF",
-                   "-DCB_WERROR=OFF", f"-DCMAKE_C_COMPILER_LAUNCHER={launcher}", *compiler_options(source)],
+                   "-DCB_WERROR=OFF", f"-DCMAKE_C_COMPILER_LAUNCHER={launcher}"],
                   ["--build", build, "-j", "2", "--target", *PROGRAMS]):
         done = subprocess.run(["cmake", *words], env=ENVIRONMENT, capture_output=True, text=True, check=False)
         testing.check(done.returncode == 0, f"cannot build {commit}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
@@ -81,8 +74,9 @@ def _starts(program):
 
 def programs(_options, version):
     """Returns the folder with the release's programs."""
-    allowed = os.environ.get("CBTEST_RELEASES", version).split(",")  # CTest sets it from the marks
-    testing.check(version in allowed, f'the test runs release {version}, so it needs @releases.needs("{version}")')
+    testing.check(version == LAST, f"a test may run only the last release, {LAST}, and not {version}")
+    is_marked = os.environ.get("CBTEST_RELEASES", LAST) == LAST  # CTest sets it from the marks
+    testing.check(is_marked, "the test runs the last release, so it needs @releases.needs(releases.LAST)")
     folder, commit = CACHE / "releases", TABLE[version].commit
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / f"{commit}.lock").open("w") as lock:
@@ -94,8 +88,5 @@ def programs(_options, version):
 
 if __name__ == "__main__":
     chosen = testing.parser(__doc__).parse_args()
-    for wanted in chosen.tests or [LAST]:
-        if wanted not in TABLE:
-            sys.exit(f"there is no release {wanted}; there are: {', '.join(TABLE)}")
-        skip_without(wanted)
-        print(programs(chosen, wanted))
+    skip_without(LAST)
+    print(programs(chosen, LAST))

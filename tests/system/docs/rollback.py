@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cluster of the last release is upgraded and rolled back by the manual: half-way, and after the feature level rose."""
+"""The last release is upgraded and rolled back by the manual: half-way, and after the feature level rose."""
 # runs: docs/operations/upgrade.md#upgrade-the-hosts:1,2
 # runs: docs/operations/rollback.md#while-a-member-still-runs-the-old-release #after-all-members-are-upgraded:1,2,3,4
 
@@ -16,7 +16,8 @@ jobs = {}
 
 def check_old_release(*cluster):
     hosts.wait_healthy(cluster[0])
-    equal(cluster[0]("coolbeans doctor || true").count(f"version {releases.LAST}"), 2 * len(cluster), "daemons of the old release")
+    equal(cluster[0]("coolbeans doctor || true").count(f"version {releases.LAST}"), 2 * len(cluster),
+          "daemons of the old release")
     with cluster[0].client() as client:
         same_jobs(read_jobs(client, jobs), jobs, SETTINGS)
     equal(cluster[0].job_count(), len(jobs), "jobs")

@@ -65,8 +65,8 @@ class Node(grpc.GenericRpcHandler):
                              (22, "wall_ms"), (23, "level"), (24, "level_max")):
             text += field(number, v[name])
         for m in self.members:
-            text += field(12, field(1, m.id) + field(2, m.name.encode()) + field(3, m.address.encode()) + field(5, b"voter")
-                          + field(6, self.verdict(m).encode() if leads else b""))
+            text += field(12, field(1, m.id) + field(2, m.name.encode()) + field(3, m.address.encode())
+                          + field(5, b"voter") + field(6, self.verdict(m).encode() if leads else b""))
         if leads:
             healthy = sum(not self.verdict(m) for m in self.members)
             text += field(25, 1) + field(26, max(healthy - len(self.members) // 2 - 1, 0))

@@ -176,7 +176,8 @@ def members_move_with_their_data(options):
         with Load(c) as load:
             until("puts", ENDS_S, lambda: load.count > 20)
             restart(c, ["n3"], True)
-            check("is n2, not n3" in run(c, "member", "move", f"n3={c.grpc['n2']}", code=1), "a wrong address was taken")
+            check("is n2, not n3" in run(c, "member", "move", f"n3={c.grpc['n2']}", code=1),
+                  "a wrong address was taken")
             run(c, "member", "move", f"n3={c.grpc['n3']}")
             until("n3 to count", ENDS_S, lambda: is_whole(c))
             run(c, "transfer-leader", "n3")

@@ -144,4 +144,5 @@ if __name__ == "__main__":
     p.add_argument("--make", action="store_true")
     testing.main([it_spans_a_failover_and_a_restart, the_tool_omits_it_from_the_attempts,
                   a_worker_by_id_uses_up_the_attempts, work_dead_letters_after_a_lost_connection,
-                  a_backup_holds_the_right, a_redrive_needs_no_newer_format, the_stored_backup_restores], testing.parse(p))
+                  a_backup_holds_the_right, a_redrive_needs_no_newer_format, the_stored_backup_restores],
+                 testing.parse(p))

@@ -120,14 +120,14 @@ class Case:
 
     def __init__(self, options, name, run, nodes, setups):
         self.options, self.name, self.run, self.nodes, self.setups = options, name, run, nodes, setups
-        self.old = releases.programs(options, options.release)
+        self.old = releases.programs(options, releases.LAST)
 
     def outcome(self, daemons, tool, tls):
         with cluster.filled(self.options, daemons, tool, tls, self.nodes) as (c, worker):
             return self.run(c, worker)
 
     def file(self, tls):
-        return stored_outcomes(self.options.release) / f"{digest(self.name.encode())}{'-tls' * tls}.json"
+        return stored_outcomes(releases.LAST) / f"{digest(self.name.encode())}{'-tls' * tls}.json"
 
     def old_outcome(self, tls):
         path = self.file(tls)
@@ -227,14 +227,14 @@ def run_line(old, command, line, c, worker):
 
 def old_lines(options, old):
     with tempfile.TemporaryDirectory(dir=options.work) as folder:
-        archive = subprocess.check_output([*releases.GIT, "archive", releases.TABLE[options.release].commit])
+        archive = subprocess.check_output([*releases.GIT, "archive", releases.TABLE[releases.LAST].commit])
         subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
         return sorted({*tool_calls.in_manual(pathlib.Path(folder)), *tool_calls.in_help(old)})
 
 
 @releases.needs(releases.LAST)
 def command_lines(options):
-    old = releases.programs(options, options.release)
+    old = releases.programs(options, releases.LAST)
     commands, cases, parsed = tool_calls.commands(old), {}, 0
     for kind, words in old_lines(options, old):
         command = commands.get(" ".join(words[:2])) or commands.get(words[0])
@@ -271,7 +271,7 @@ def run_requests(requests, c, worker):
 
 @releases.needs(releases.LAST)
 def routes(options):
-    commit = releases.TABLE[options.release].commit
+    commit = releases.TABLE[releases.LAST].commit
     source = subprocess.check_output([*releases.GIT, "grep", "-h", '{"\\(GET\\|POST\\)"', commit, "--",
                                       "src/ctl/*dashboard_api.c"], text=True)
     released = {" ".join(route) for route in re.findall(r'{"(\w+)", "([\w-]+)"', source)}
@@ -288,7 +288,7 @@ def abbreviations(options):
         starts = [name[:end] for name in names for end in range(1, len(name) + 1)]
         return {*names, *(start for start in starts if starts.count(start) == 1)}
 
-    old, new = (tool_calls.commands(folder) for folder in (releases.programs(options, options.release), options.bin))
+    old, new = (tool_calls.commands(folder) for folder in (releases.programs(options, releases.LAST), options.bin))
     lost = {f"{name} --{word}" for name in old for word in unique(old[name]["options"]) - unique(new[name]["options"])}
     equal(uncorrected("options", lost), set(), "options that are refused now")
 
@@ -299,7 +299,6 @@ if __name__ == "__main__":
         if pathlib.Path(hidden).is_dir():
             subprocess.run(["mount", "-t", "tmpfs", "none", hidden], check=True)
     parser = testing.parser(__doc__)
-    parser.add_argument("--release", choices=releases.TABLE, default=releases.LAST, help="the version to compare with")
     parser.add_argument("--only", default="", metavar="PATTERN", help="run only the cases that match")
     parser.add_argument("--part", default="1/1", metavar="K/N", help="run every Nth case, from the Kth on")
     chosen = testing.parse(parser)

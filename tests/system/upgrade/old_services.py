@@ -281,7 +281,7 @@ def outcome(options, folder, kind, event):
 def unexplained(options, name, kind, event):
     """Returns the differences from the last release that are not in CORRECTIONS."""
     old, new = (outcome(options, folder, kind, event)
-                for folder in (releases.programs(options, options.release), options.bin))
+                for folder in (releases.programs(options, releases.LAST), options.bin))
     found = differences(old, new)
     left = uncorrected(name, found)
     say("\n    ".join([f"{name}: {new.statuses}, {sorted(new.state)}, {len(found)} differences", *sorted(left)]))
@@ -298,7 +298,6 @@ def events(options):
 
 if __name__ == "__main__":
     parser = testing.parser(__doc__)
-    parser.add_argument("--release", choices=releases.TABLE, default=releases.LAST, help="the version to compare with")
     parser.add_argument("--only", default="", metavar="PATTERN", help="run only the cases that match")
     chosen = testing.parse(parser)
     testing.main([events], chosen)

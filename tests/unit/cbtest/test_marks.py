@@ -28,7 +28,7 @@ TABLE = "1.0.0 aaaaaaa 1\n1.1.0 bbbbbbb 1\n"
 
 def script(**marks):
     functions = "".join(f"{mark}\ndef {name}(options): pass\n" for name, mark in marks.items())
-    return f'OLD = "1.0.0", releases.LAST\n{functions}testing.main([{", ".join(marks)}])\n'
+    return f'{functions}testing.main([{", ".join(marks)}])\n'
 
 
 @contextlib.contextmanager
@@ -38,8 +38,7 @@ def configured(label, text, table):
         root = pathlib.Path(folder)
         files = {"CMakeLists.txt": PROJECT, "tests/releases.txt": table, "tests/system/f/s.py": text,
                  "tests/system/f/CMakeLists.txt": f"cb_system_test(s {label})\n",
-                 **{f"tests/{name}/CMakeLists.txt": "" for name in "support history fuzz model lint".split()},
-                 "tests/sim/CMakeLists.txt": 'file(WRITE ${CMAKE_BINARY_DIR}/levels "${CB_RELEASED_LEVELS}")'}
+                 **{f"tests/{name}/CMakeLists.txt": "" for name in "support history fuzz model lint sim".split()}}
         for name, content in files.items():
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(content)
@@ -68,7 +67,8 @@ def registered(label, text, table=TABLE):
 
 
 class Registration(unittest.TestCase):
-    MIXED = script(a="", b="@testing.e2e", c="@testing.long", d="@releases.needs(*OLD)", e='@releases.needs("1.1.0")')
+    MIXED = script(a="", b="@testing.e2e", c="@testing.long", d="@testing.long\n@releases.needs(releases.LAST)",
+                   e='@releases.needs("1.1.0")')
 
     def test_each_function_runs_once_under_its_label(self):
         self.assertEqual(registered("short", self.MIXED), {
@@ -76,18 +76,15 @@ class Registration(unittest.TestCase):
             "f_s_e2e": ("e2e", ["b"], []),
             "f_s_last": ("e2e", ["e"], ["1.1.0"]),
             "f_s_long": ("long", ["c"], []),
-            "f_s_old": ("long", ["d"], ["1.0.0", "1.1.0"])})
+            "f_s_last_long": ("long", ["d"], ["1.1.0"])})
 
-    def test_a_long_script_is_one_test_without_its_earlier_releases(self):
-        self.assertEqual(registered("long", self.MIXED), {
-            "f_s": ("long", ["--without=d"], ["1.1.0"]),
-            "f_s_old": ("long", ["d"], ["1.0.0", "1.1.0"])})
+    def test_a_long_script_is_one_test(self):
+        self.assertEqual(registered("long", self.MIXED), {"f_s": ("long", [], ["1.1.0"])})
 
-    def test_a_new_row_moves_a_fixed_version_out_of_ci(self):
+    def test_a_new_row_changes_the_release_that_is_built(self):
         fixed, last = script(a='@releases.needs("1.1.0")'), script(a="@releases.needs(releases.LAST)")
         longer = TABLE + "1.2.0 ccccccc 2\n"
-        self.assertEqual(registered("e2e", fixed), {"f_s_last": ("e2e", ["a"], ["1.1.0"])})
-        self.assertEqual(registered("e2e", fixed, longer), {"f_s_old": ("long", ["a"], ["1.1.0"])})
+        self.assertIsNone(registered("e2e", fixed, longer))
         self.assertEqual(registered("e2e", last, longer), {"f_s_last": ("e2e", ["a"], ["1.2.0"])})
 
     def test_a_function_without_a_mark_runs_however_the_script_starts_it(self):
@@ -95,9 +92,9 @@ class Registration(unittest.TestCase):
             text = script(a="", b="@testing.long").replace("testing.main", call)
             self.assertEqual(registered("e2e", text)["f_s"], ("e2e", ["--without=b"], []))
 
-    def test_white_space_in_the_table_loses_no_feature_level(self):
-        with configured("e2e", script(a='@releases.needs("1.2.0")'), TABLE + " 1.2.0\tccccccc\t10 \n") as build:
-            self.assertEqual((build / "levels").read_text(), "1;10")
+    def test_white_space_in_the_table_loses_no_release(self):
+        found = registered("e2e", script(a='@releases.needs("1.2.0")'), TABLE + " 1.2.0\tccccccc\t10 \n")
+        self.assertEqual(found, {"f_s_last": ("e2e", ["a"], ["1.2.0"])})
 
     def test_an_unknown_version_is_refused(self):
         self.assertIsNone(registered("e2e", script(a='@releases.needs("1.0")')))
@@ -105,8 +102,12 @@ class Registration(unittest.TestCase):
 
 class Running(unittest.TestCase):
     def test_a_release_without_a_mark_is_refused(self):
-        with unittest.mock.patch.dict(os.environ, CBTEST_RELEASES="0.2.0"), \
+        with unittest.mock.patch.dict(os.environ, CBTEST_RELEASES=""), \
                 unittest.mock.patch.object(releases, "_build"), self.assertRaises(testing.Failure):
+            releases.programs(None, releases.LAST)
+
+    def test_an_earlier_release_is_never_built(self):
+        with unittest.mock.patch.object(releases, "_build"), self.assertRaises(testing.Failure):
             releases.programs(None, "0.1.0")
 
     def test_a_missing_commit_skips_before_any_function_runs(self):
@@ -115,11 +116,11 @@ class Running(unittest.TestCase):
         def first(_options):
             ran.append(first)
 
-        @releases.needs("0.1.0")
+        @releases.needs(releases.LAST)
         def second(_options):
             ran.append(second)
 
-        with unittest.mock.patch.dict(releases.TABLE, {"0.1.0": releases.Release("0" * 40, 1)}), \
+        with unittest.mock.patch.dict(releases.TABLE, {releases.LAST: releases.Release("0" * 40, 1)}), \
                 self.assertRaises(SystemExit) as end:
             testing.main([first, second], testing.parser("").parse_args([]))
         self.assertEqual((end.exception.code, ran), (testing.SKIPPED, []))
