@@ -91,8 +91,9 @@ static bool same_jobs(struct diff *d, const struct jsm_job_view *a, const struct
     return SAME(id) && SAME_SPAN(tube) && SAME(state) && SAME(pri) && SAME(delay) && SAME(ttr) &&
            SAME(age_ns) && SAME(left_ns) && SAME(reserves) && SAME(timeouts) && SAME(releases) &&
            SAME(buries) && SAME(kicks) && SAME(attempts) && SAME(failure) && SAME_SPAN(origin) &&
-           SAME_SPAN(extras.group) && SAME(extras.matches) && SAME(extras.has_error) &&
-           SAME(extras.edits) && SAME(extras.has_run) && SAME(extras.moved_age_s) &&
+           SAME_SPAN(extras.group) && SAME(extras.is_last) && SAME(extras.matches) &&
+           SAME(extras.has_error) && SAME(extras.edits) && SAME(extras.has_run) &&
+           SAME(extras.moved_age_s) &&
            same(d, "has a place", a->extras.place != 0, b->extras.place != 0) &&
            same(d, "first due", cb_extras_due_age_ns(&a->extras, a->delay),
                 cb_extras_due_age_ns(&b->extras, b->delay)) &&
@@ -194,7 +195,8 @@ static bool
 same_group(struct diff *d, const struct jsm_group_view *a, const struct jsm_group_view *b)
 {
     return SAME_SPAN(name) && SAME(jobs) && SAME(ready) && SAME(reserved) && SAME(is_throttled) &&
-           SAME(gate) && SAME(blocker) && SAME(blocker_state) && SAME(blocked_ns);
+           SAME(last) && SAME(held_last) && SAME(gate) && SAME(blocker) && SAME(blocker_state) &&
+           SAME(blocked_ns);
 }
 
 /* While new rules are being applied, members may show different views. */
@@ -221,7 +223,8 @@ static bool same_groups(struct diff *d, const struct model *m, const struct jsm 
         sum.groups++;
         sum.jobs += v.jobs;
         sum.throttled += v.is_throttled;
-        sum.closed += v.gate != CB_GATE_OPEN && v.ready > 0;
+        sum.closed += v.gate != CB_GATE_OPEN && v.ready > v.held_last;
+        sum.held_last += v.held_last;
         sum.blocked += v.blocker != 0;
         sum.blocked_ns = cb_max(sum.blocked_ns, v.blocked_ns);
         for (uint32_t k = 0; k < n_top; k++) {
@@ -229,7 +232,7 @@ static bool same_groups(struct diff *d, const struct model *m, const struct jsm 
         }
     }
     return SAME(groups) && SAME(jobs) && SAME(throttled) && SAME(closed) && SAME(blocked) &&
-           SAME(blocked_ns) &&
+           SAME(held_last) && SAME(blocked_ns) &&
            same(d, "largest groups", cb_min(sum.groups, JSM_TOP_GROUPS_MAX), n_in_order);
 }
 

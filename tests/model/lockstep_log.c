@@ -153,7 +153,8 @@ static struct cb_span make_grouped_body(struct cb_rng *rng)
     static const char *const groups[] = {"1", "\"1\"", "1", "2", "2", "3", "4", "null"};
     struct cb_buf text = CB_BUF_NULL;
     uint32_t key = below(rng, 4);
-    cb_buf_printf(&text, "{\"a\":{\"b\":%u},\"c\":%s}", key, groups[below(rng, 8)]);
+    const char *mark = percent(rng, 30) ? ",\"z\":true" : "";
+    cb_buf_printf(&text, "{\"a\":{\"b\":%u},\"c\":%s%s}", key, groups[below(rng, 8)], mark);
     return keep(&text);
 }
 
@@ -167,13 +168,6 @@ make_body(struct cb_rng *rng, const struct lockstep_profile *p, const struct mod
         body = cb_span_str(few[below(rng, 4)]);
     }
     return p->has_groups && percent(rng, 80) ? make_grouped_body(rng) : body;
-}
-
-/* The model and the machine count places differently, so loaded places are far apart. */
-static void add_loaded_group(struct cb_rng *rng, const struct model *m, struct cb_extras *x)
-{
-    x->group = cb_span(&"125"[below(rng, 3)], 1);
-    x->place = percent(rng, 20) ? 0 : (uint64_t)below(rng, (m->last_order >> 32) + 3) << 32;
 }
 
 static struct cb_span make_tube_list(struct cb_rng *rng, const struct lockstep_profile *p)
@@ -213,6 +207,8 @@ static struct cb_command make_policy_operation(struct cb_rng *rng,
         p->weights[CB_OP_PUT_TRACKED] > 0 && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 80);
     wants[CB_POLICY_DEBOUNCE] =
         m->level >= JSM_LEVEL_MOVE && !wants[CB_POLICY_RESEND_WINDOW] && percent(rng, 40);
+    wants[CB_POLICY_GROUP_LAST] =
+        wants[CB_POLICY_GROUP] && m->level >= JSM_LEVEL_KEPT_MOVES && percent(rng, 40);
     do {
         cb_buf_clear(&bytes);
         lockstep_policies(rng, tubes, 4, (uint32_t)m->level, &bytes);
@@ -285,11 +281,12 @@ static struct cb_command make_operation(struct cb_rng *rng,
             .attempts = 2, .failure = CB_FAILURE_TTR, .origin = q.tube, .due_age_ns = q.age_ns};
         if (p->has_groups && m->level >= JSM_LEVEL_RECEIPTS) {
             q.body = make_grouped_body(rng);
-            add_loaded_group(rng, m, &x);
+            lockstep_loaded_group(rng, m, &x);
         }
         if (m->level >= JSM_LEVEL_KICK_ORDER && percent(rng, 50)) {
             x = (struct cb_extras){.group = x.group,
                                    .place = x.place,
+                                   .is_last = x.is_last,
                                    .edits = below(rng, 3),
                                    .has_run = percent(rng, 20)};
             q.timeouts = 0;

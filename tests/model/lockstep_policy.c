@@ -47,6 +47,19 @@ make_value(struct cb_rng *rng, enum cb_policy_key key, struct cb_span tube)
     return cb_rng_chance(rng, 1, 8) ? (struct cb_policy_value){.is_set = true} : v;
 }
 
+/* A few sets keep the keys that conflict with this one, and are refused. */
+static void add_batches(struct cb_rng *rng, struct cb_policy *p)
+{
+    p->values[CB_POLICY_GROUP_LAST] =
+        (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("z")};
+    if (!cb_rng_chance(rng, 1, 10)) {
+        p->values[CB_POLICY_GROUP] = p->values[CB_POLICY_GROUP_LAST];
+        p->values[CB_POLICY_GROUP].text = cb_span_str("c");
+        p->values[CB_POLICY_ORDERED] = (struct cb_policy_value){.is_set = true};
+        p->values[CB_POLICY_UNIQUE] = (struct cb_policy_value){.is_set = true};
+    }
+}
+
 void lockstep_policies(struct cb_rng *rng,
                        const struct cb_span *tubes,
                        uint32_t n_tubes,
@@ -63,7 +76,7 @@ void lockstep_policies(struct cb_rng *rng,
         uint32_t keys_in_six = cb_rng_chance(rng, 1, 3) ? 5 : 2; /* some show how keys interact */
         for (unsigned key = 0; key < CB_POLICY_KEY_END; key++) {
             bool is_known = cb_policy_specs[key].level <= level || cb_rng_chance(rng, 1, 20);
-            if (is_known && cb_rng_chance(rng, keys_in_six, 6)) {
+            if (is_known && key != CB_POLICY_GROUP_LAST && cb_rng_chance(rng, keys_in_six, 6)) {
                 p.values[key] =
                     make_value(rng, (enum cb_policy_key)key, tubes[cb_rng_below(rng, n_tubes)]);
             }
@@ -77,6 +90,10 @@ void lockstep_policies(struct cb_rng *rng,
                 p.values[CB_POLICY_GROUP] =
                     (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("c")};
             }
+        }
+        bool has_batches = cb_policy_specs[CB_POLICY_GROUP_LAST].level <= level;
+        if (cb_rng_chance(rng, 1, has_batches ? 5 : 200)) {
+            add_batches(rng, &p);
         }
         bool is_new = true;
         for (uint32_t i = 0; i < n; i++) {
@@ -102,6 +119,14 @@ bool lockstep_has_keys(struct cb_span policies, struct cb_span tube, const bool 
     }
     cb_policies_fini(&set);
     return has_all;
+}
+
+/* The model and the machine count places differently, so loaded places are far apart. */
+void lockstep_loaded_group(struct cb_rng *rng, const struct model *m, struct cb_extras *x)
+{
+    x->group = cb_span(&"125"[cb_rng_below(rng, 3)], 1);
+    x->place = cb_rng_chance(rng, 20, 100) ? 0 : cb_rng_below(rng, (m->last_order >> 32) + 3) << 32;
+    x->is_last = x->place == 0 && m->level >= JSM_LEVEL_KEPT_MOVES && cb_rng_chance(rng, 50, 100);
 }
 
 struct cb_command lockstep_caps(struct cb_rng *rng, const struct model *m, struct cb_span ns)

@@ -23,5 +23,7 @@ const struct model_job *lockstep_pick_job(struct cb_rng *rng,
 struct cb_command lockstep_caps(struct cb_rng *rng, const struct model *m, struct cb_span ns);
 
 bool lockstep_has_failed(const struct model *m, const struct model_job *j);
+/* Gives a job that is to be loaded a group, and a place or the mark of a last job. */
+void lockstep_loaded_group(struct cb_rng *rng, const struct model *m, struct cb_extras *x);
 
 #endif

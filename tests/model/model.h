@@ -161,6 +161,7 @@ struct model_job {
     struct model_bytes origin;
     struct model_bytes key_path, key; /* `unique` at its put; key.ptr is NULL without one */
     struct model_bytes group;
+    bool is_last;                 /* it then never has a place */
     uint64_t place;               /* in its group's order; 0: none yet */
     struct model_turn group_turn; /* equal in all jobs of a group, as are the next two */
     uint64_t group_resumed;       /* when its group last stopped being stalled */

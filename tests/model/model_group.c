@@ -1,5 +1,6 @@
 #include "model/model_group.h"
 
+#include "common/base/cb_json_path.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
@@ -100,6 +101,7 @@ static bool is_in_first_attempt(const struct model_job *j)
 
 struct census {
     uint64_t jobs, ready, reserved, placed;
+    uint64_t last_jobs, ready_last_jobs, other_buried;
     struct model_job *first, *last;
 };
 
@@ -114,6 +116,9 @@ static struct census count(const struct model *m, const struct model_tube *t, st
         c.jobs++;
         c.ready += settled_state(j) == CB_STATE_READY;
         c.reserved += settled_state(j) == CB_STATE_RESERVED;
+        c.last_jobs += j->is_last;
+        c.ready_last_jobs += j->is_last && settled_state(j) == CB_STATE_READY;
+        c.other_buried += !j->is_last && settled_state(j) == CB_STATE_BURIED;
         if (j->place != 0) {
             c.placed++;
             c.first = c.first == NULL || j->place < c.first->place ? j : c.first;
@@ -144,14 +149,43 @@ bool model_represents_group(const struct model *m, const struct model_job *j)
     return false;
 }
 
+/* ---- batches ---- */
+
+bool model_marks_last(const struct model *m, const struct model_job *j)
+{
+    const struct cb_policy_value *path = model_policy(m, j->tube, CB_POLICY_GROUP_LAST);
+    return path != NULL && j->group.len > 0 &&
+           cb_span_eq(cb_json_path_find(model_span(j->body), path->text), cb_span_str("true"));
+}
+
+bool model_waits_for_batch(const struct model *m, const struct model_job *j)
+{
+    for (uint32_t i = 0; j->is_last && i < m->n_jobs; i++) {
+        if (!m->jobs[i]->is_last && share_group(m->jobs[i], j)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool model_must_stay_in_tube(const struct model *m, const struct model_job *j)
+{
+    return j->group.len > 0 && (model_is_ordered(m, j->tube) || group_of(m, j).last_jobs > 0 ||
+                                model_policy(m, j->tube, CB_POLICY_GROUP_LAST) != NULL);
+}
+
 /* ---- the next job ---- */
 
 /* It runs for every job of a tube, so it stops at the first job that holds `j` back. */
 static bool may_run(const struct model *m, const struct model_job *j, struct rules rules)
 {
+    if (model_waits_for_batch(m, j)) {
+        return false;
+    }
     if (j->group.len == 0 || rules.limit == 0) {
         return true;
     }
+    rules.is_ordered &= !j->is_last;
     if (rules.is_ordered && j->place == 0) {
         return false;
     }
@@ -308,13 +342,19 @@ struct jsm_group_view model_view_group(const struct model *m, const struct model
                                .ready = c.ready,
                                .reserved = c.reserved,
                                .gate = model_gate_cause(m, j)};
-    if (c.first == NULL) {
+    v.last = c.last_jobs;
+    v.held_last = c.jobs > c.last_jobs ? c.ready_last_jobs : 0;
+    if (c.first == NULL) { /* only last jobs can be ready */
+        v.is_throttled = c.ready > v.held_last && (v.gate != CB_GATE_OPEN || !may_run(m, j, rules));
         return v;
     }
     enum cb_state state = settled_state(c.first);
-    v.is_throttled = c.ready > 0 && (v.gate != CB_GATE_OPEN || !may_run(m, c.first, rules) ||
-                                     (rules.is_ordered && state != CB_STATE_READY));
-    if (rules.is_ordered && c.placed > 1 && (state != CB_STATE_READY || model_runs(c.first) > 0)) {
+    v.is_throttled =
+        c.ready > v.held_last && (v.gate != CB_GATE_OPEN || !may_run(m, c.first, rules) ||
+                                  (rules.is_ordered && state != CB_STATE_READY));
+    if ((v.held_last > 0 && c.other_buried == c.jobs - c.last_jobs) ||
+        (rules.is_ordered && c.placed > 1 &&
+         (state != CB_STATE_READY || model_runs(c.first) > 0))) {
         v.blocker = c.first->id;
         v.blocker_state = state;
         v.blocked_ns = m->now - (j->group_started != 0 ? j->group_started : c.first->created);
@@ -383,7 +423,8 @@ void model_group_load(struct model *m, struct model_job *j, const struct cb_extr
         return;
     }
     bool was_due = j->state != CB_STATE_DELAYED || model_runs(j) > 0;
-    j->place = had_group ? x->place : was_due;
+    j->is_last = had_group ? x->is_last != 0 : model_marks_last(m, j);
+    j->place = had_group ? x->place : was_due && !j->is_last;
     m->last_order = cb_max(m->last_order, j->place);
     model_group_enter_tube(m, j);
     restart_expiry(m, j);
@@ -394,7 +435,7 @@ void model_group_load(struct model *m, struct model_job *j, const struct cb_extr
 
 void model_group_join_order(struct model *m, struct model_job *j)
 {
-    if (j->group.len > 0 && j->place == 0) {
+    if (j->group.len > 0 && j->place == 0 && !j->is_last) {
         j->place = ++m->last_order;
     }
 }
@@ -405,7 +446,8 @@ void model_group_take_turn(struct model *m, const struct model_job *j)
     if (j->group.len == 0 && j->tube->groups.n_jobs > 0) {
         j->tube->groups.turn = now;
     }
-    bool starts = model_runs(j) == 1 && (j->editable_from == 0 || group_of(m, j).first == j);
+    const struct model_job *first = j->editable_from != 0 ? group_of(m, j).first : NULL;
+    bool starts = model_runs(j) == 1 && (first == NULL || first == j);
     for (uint32_t i = 0; j->group.len > 0 && i < m->n_jobs; i++) {
         if (share_group(m->jobs[i], j)) {
             m->jobs[i]->group_turn = now;

@@ -18,6 +18,11 @@ struct cb_span model_group_of(const struct model *m,
                               const struct model_tube *t,
                               struct cb_span body,
                               uint8_t name[CB_GROUP_NAME_MAX]);
+/* Returns true if the tube's policy marks the job, which has its group and body, as a last job. */
+bool model_marks_last(const struct model *m, const struct model_job *j);
+/* Returns true for a last job whose group has a job that is none. */
+bool model_waits_for_batch(const struct model *m, const struct model_job *j);
+bool model_must_stay_in_tube(const struct model *m, const struct model_job *j);
 
 /* Returns the job that a reserve gets if the tube is open, or NULL. */
 struct model_job *model_next_job(const struct model *m, const struct model_tube *t);

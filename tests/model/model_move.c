@@ -169,7 +169,7 @@ struct cb_reply model_move_seen(struct model *m, struct model_job *j, const stru
     if (!can_move(j)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED, .count = CB_MOVE_CHANGED};
     }
-    if (has_tube && j->group.len > 0 && model_is_ordered(m, j->tube)) {
+    if (has_tube && model_must_stay_in_tube(m, j)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED, .count = CB_MOVE_ORDERED};
     }
     if (has_tube && key_waits_in(m, model_tube(m, q->note), j)) {

@@ -103,7 +103,7 @@ bool model_is_overdue(const struct model *m, const struct model_job *j)
     bool is_exempt = expire != NULL && m->level >= JSM_LEVEL_RECEIPTS && j->origin.len > 0 &&
                      model_policy(m, j->tube, CB_POLICY_DEAD_LETTER) == NULL &&
                      specificity(m->policies.all[expire->owner].pattern, j->origin) > 0;
-    return expire != NULL && is_waiting(j) && !is_exempt &&
+    return expire != NULL && is_waiting(j) && !is_exempt && !j->is_last &&
            m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S &&
            (j->tube->groups.ordered_until == 0 ||
             m->now >= j->tube->groups.ordered_until + expire->n * CB_NS_PER_S) &&

@@ -96,7 +96,9 @@ static void create(struct model *m, struct put *p)
     j->body_order = p->body_order;
     j->is_current = p->is_current;
     j->group = model_copy(p->group);
-    j->place = p->conn == NULL && p->group.len > 0 && p->delay_ns == 0 ? p->request : 0;
+    j->is_last = model_marks_last(m, j);
+    j->place =
+        p->conn == NULL && p->group.len > 0 && !j->is_last && p->delay_ns == 0 ? p->request : 0;
     model_group_enter_tube(m, j);
     PUSH(m->jobs, m->n_jobs, j);
     j->tube->total_jobs++;

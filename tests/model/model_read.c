@@ -164,6 +164,7 @@ void model_view_job(const struct model *m, const struct model_job *j, struct jsm
         .extras.due_age_ns = j->due_age,
         .extras.group = model_span(j->group),
         .extras.place = j->place,
+        .extras.is_last = j->is_last,
         .extras.matches = j->matches,
         .extras.has_error = j->has_error,
         .extras.edits = j->edits,

@@ -73,7 +73,7 @@ static struct {
     uint64_t bodies_away, results_away;
     uint64_t superseded, standbys_run, standbys_dropped;
     uint64_t late_puts, awaited, retries_superseded, resumed;
-    uint64_t held_back, unsettled_in_group, paused_by_rules;
+    uint64_t held_last, freed_last, held_back, unsettled_in_group, paused_by_rules;
     uint64_t steps[CB_STEP_END];
     uint64_t gates[CB_GATE_END], gates_forgotten;
 } reached;
@@ -137,6 +137,8 @@ static void note_reached(const struct model *m)
     reached.standbys_dropped += m->n_standbys_kept > m->n_standbys_run + m->n_standbys;
     if (m->n_jobs > 0) {
         const struct model_job *j = m->jobs[m->n_jobs / 2];
+        reached.held_last += model_waits_for_batch(m, j);
+        reached.freed_last += j->is_last && j->reserves > 0 && !model_waits_for_batch(m, j);
         reached.held_back += model_is_held_back(m, j);
         reached.gates[model_gate_cause(m, j)]++;
         reached.resumed += j->group_resumed != 0;
@@ -423,6 +425,7 @@ static void test_lockstep(void **state)
         assert_true(reached.replies[i] > 0);
     }
     assert_true(reached.superseded > 0 && reached.standbys_run > 0 && reached.standbys_dropped > 0);
+    assert_true(reached.held_last > 0 && reached.freed_last > 0);
     assert_true(reached.held_back > 0 && reached.unsettled_in_group > 0 &&
                 reached.paused_by_rules > 0);
     assert_true(reached.late_puts > 0 && reached.awaited > 0 && reached.retries_superseded > 0 &&
@@ -435,7 +438,9 @@ static void test_lockstep(void **state)
     assert_true(reached.edits_after_gap > 0);
     assert_int_equal(reached.edited_keys, (UINT64_C(1) << CB_POLICY_KEY_END) - 1);
     assert_int_equal(reached.moved_keys, reached.edited_keys);
-    assert_int_equal(reached.debounced_keys, reached.edited_keys);
+    /* `debounce` needs `unique`, which excludes `group-last`. */
+    assert_int_equal(reached.debounced_keys,
+                     reached.edited_keys & ~(UINT64_C(1) << CB_POLICY_GROUP_LAST));
     assert_true(reached.transfers > 0 && reached.moves_in_bulk > 0 && reached.refunds > 0);
     assert_true(reached.debounced > 0 && reached.debounce_heirs > 0);
     assert_true(reached.debounce_limits > 0);

@@ -163,21 +163,56 @@ static void check_failures(struct check *c)
     CHECK(c, index->n_origin_ids + c->n_unindexed_origins == n_dead_letters);
 }
 
-static void check_group(struct check *c, const struct jsm_group *g)
+/* The last jobs of one group, which are in none of its orders. */
+struct last_jobs {
+    uint32_t n, n_ready, n_reserved, n_awaiting;
+};
+
+static void count_last_job(struct cb_map *by_group, const struct jsm_job *j)
+{
+    uint64_t key = (uintptr_t)jsm_member_of(j)->group;
+    struct last_jobs *last = cb_map_get(by_group, key);
+    if (last == NULL) {
+        last = cb_calloc(1, sizeof(*last));
+        cb_map_put(by_group, key, last);
+    }
+    last->n++;
+    last->n_ready += j->stored_state == CB_STATE_READY;
+    last->n_reserved += j->stored_state == CB_STATE_RESERVED;
+    last->n_awaiting += jsm_group_awaits_worker(j);
+}
+
+static void check_batch(struct check *c, const struct jsm_group *g, struct last_jobs last)
+{
+    const struct jsm_last_jobs *batch = g->batch;
+    CHECK(c, (batch != NULL) == (last.n > 0));
+    if (batch != NULL) {
+        CHECK(c, batch->n_last == last.n && batch->ready.len == last.n_ready);
+        CHECK(c, batch->n_held == (g->n_jobs > last.n ? last.n_ready : 0));
+        CHECK(c, cb_list_is_linked(&batch->holding) == (batch->n_held > 0));
+        check_block(&c->memory.jobs, sizeof(*batch));
+        check_heap(c, &batch->ready);
+    }
+}
+
+static void check_group(struct check *c, const struct jsm_group *g, struct last_jobs last)
 {
     const struct jsm_groups *groups = g->tube->groups;
-    uint32_t n_reserved = 0, n_awaiting = 0;
+    uint32_t n_reserved = last.n_reserved, n_awaiting = last.n_awaiting, n_buried = 0;
     for (uint32_t i = 0; i < g->first.len; i++) {
         const struct jsm_member *member =
             CB_CONTAINER(g->first.nodes[i], struct jsm_member, by_first);
         n_reserved += member->job->stored_state == CB_STATE_RESERVED;
+        n_buried += member->job->stored_state == CB_STATE_BURIED;
         n_awaiting += jsm_group_awaits_worker(member->job);
     }
+    CHECK(c, g->n_buried == n_buried);
+    check_batch(c, g, last);
     CHECK(c, g->n_jobs > 0 && g->n_reserved == n_reserved && g->first.len == g->last.len);
     CHECK(c, g->n_held == n_reserved + n_awaiting);
     CHECK(c, jsm_group_find(g->tube, cb_span(g->name, g->name_len)) == g);
     CHECK(c, check_heap_has(&groups->by_size, &g->by_size));
-    CHECK(c, check_heap_has(&groups->by_rank, &g->by_rank) == (g->ready.len > 0));
+    CHECK(c, check_heap_has(&groups->by_rank, &g->by_rank) == (jsm_group_ready(g)->len > 0));
     CHECK(c, check_heap_has(&groups->by_offer, &g->by_offer) == (g->offer_id != 0));
     CHECK(c, check_heap_has(&groups->closed, &g->by_closed) == (g->n_closed > 0));
     CHECK(c, g->gate == jsm_gate_find(g->tube, cb_span(g->name, g->name_len)));
@@ -188,25 +223,31 @@ static void check_group(struct check *c, const struct jsm_group *g)
     check_heap(c, &g->last);
 }
 
-static void check_groups_of(struct check *c, const struct jsm_groups *groups)
+static void
+check_groups_of(struct check *c, const struct jsm_groups *groups, struct cb_map *last_jobs)
 {
-    uint64_t n_jobs = 0, n_groups = 0, n_reserved = 0, n_throttled = 0;
+    uint64_t n_held_last = 0, n_jobs = 0, n_groups = 0, n_reserved = 0, n_throttled = 0;
     uint64_t n_held_back = 0, n_closed = 0, n_reopened = 0, n_before = 0;
     CB_LIST_FOREACH(it, &groups->all)
     {
         const struct jsm_group *g = CB_CONTAINER(it, struct jsm_group, link);
-        check_group(c, g);
+        struct last_jobs *last = cb_map_remove(last_jobs, (uintptr_t)g);
+        check_group(c, g, last != NULL ? *last : (struct last_jobs){0});
+        cb_free(last);
+        uint32_t n_ready = jsm_group_ready(g)->len;
+        n_held_last += g->batch != NULL ? g->batch->n_held : 0;
         n_groups++;
         n_jobs += g->n_jobs;
         n_reserved += g->n_reserved;
-        n_throttled += g->ready.len > 0 && g->rank.is_throttled;
-        n_held_back += g->count.flow != JSM_GROUP_OPEN ? g->ready.len : 0;
-        n_closed += jsm_activity_is_halted(g->count.flow) ? g->ready.len : 0;
+        n_throttled += n_ready > 0 && g->rank.is_throttled;
+        n_held_back += g->count.flow != JSM_GROUP_OPEN ? n_ready : 0;
+        n_closed += jsm_activity_is_halted(g->count.flow) ? n_ready : 0;
         if (g->count.epoch != 0) {
-            n_reopened += g->count.epoch == g->tube->reopened_epoch ? g->ready.len : 0;
-            n_before += g->count.epoch + 1 == g->tube->reopened_epoch ? g->ready.len : 0;
+            n_reopened += g->count.epoch == g->tube->reopened_epoch ? n_ready : 0;
+            n_before += g->count.epoch + 1 == g->tube->reopened_epoch ? n_ready : 0;
         }
     }
+    CHECK(c, n_held_last == groups->n_held_last);
     CHECK(c, n_held_back == groups->tube->n_held_back && n_closed == groups->tube->n_closed);
     CHECK(c, n_reopened == groups->tube->n_reopened && n_before == groups->tube->n_reopened_before);
     CHECK(c, n_jobs > 0 && n_jobs == groups->n_jobs && n_groups == groups->by_size.len);
@@ -226,6 +267,8 @@ static void check_groups(struct check *c)
 {
     const struct jsm_all_groups *all = c->m->all_groups;
     uint64_t n_jobs = 0, n_groups = 0;
+    struct cb_map last_jobs;
+    cb_map_init(&last_jobs);
     FOREACH_TUBE(t, c->m)
     {
         uint64_t n = 0;
@@ -236,18 +279,23 @@ static void check_groups(struct check *c)
                 CHECK(c, member->job == j && member->group->tube == t);
                 CHECK(c, member->place != 0
                              ? check_heap_has(&member->group->first, &member->by_first)
-                             : j->stored_state == CB_STATE_DELAYED);
+                             : j->stored_state == CB_STATE_DELAYED || jsm_is_last_job(j));
+                if (jsm_is_last_job(j)) {
+                    CHECK(c, member->place == 0);
+                    count_last_job(&last_jobs, j);
+                }
                 check_block(&c->memory.jobs, sizeof(*member));
                 n++;
             }
         }
         CHECK(c, n == (t->groups != NULL ? t->groups->n_jobs : 0));
         if (t->groups != NULL) {
-            check_groups_of(c, t->groups);
+            check_groups_of(c, t->groups, &last_jobs);
             n_groups += t->groups->by_size.len;
         }
         n_jobs += n;
     }
+    cb_map_fini(&last_jobs);
     CHECK(c, n_jobs == all->n_jobs && n_groups == all->n_groups);
     check_block(&c->memory.jobs, sizeof(*all));
     check_heap(c, &all->stale);

@@ -58,7 +58,7 @@ static inline bool cb_op_is_put(uint32_t op)
 /* Why a JOB_MOVE was refused. */
 enum cb_move_refusal {
     CB_MOVE_CHANGED,   /* the job is not as it was seen, or is not waiting */
-    CB_MOVE_ORDERED,   /* it would leave an ordered group */
+    CB_MOVE_ORDERED,   /* it would leave an ordered group or a batch */
     CB_MOVE_KEY_WAITS, /* its unique key waits in the new tube, which has on-duplicate=update */
 };
 

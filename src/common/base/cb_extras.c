@@ -41,7 +41,8 @@ void cb_extras_get(struct cb_reader *r, struct cb_extras *x, uint32_t level)
     cb_tags_get(r, tags, level, x);
     r->failed |= x->failure >= CB_FAILURE_END || x->attempts_before > x->attempts ||
                  x->due_age_ns > CB_CLUSTER_CLOCK_MAX || x->group.len > CB_GROUP_NAME_MAX ||
-                 (x->group.len == 0 && x->place != 0) ||
+                 (x->group.len == 0 && x->place != 0) || x->is_last > 1 ||
+                 (x->is_last != 0 && (x->group.len == 0 || x->place != 0)) ||
                  (x->origin.len != 0 && !cb_tube_name_is_valid(x->origin)) ||
                  (x->kept_in.len != 0 && !cb_tube_name_is_valid(x->kept_in)) ||
                  (x->unique_key.len != 0 && x->unique_key.len != CB_SHA256_SIZE);

@@ -230,6 +230,20 @@ static enum cb_policies_error follow_dead_letters(struct cb_policies *set, struc
     return CB_POLICIES_CHAIN;
 }
 
+/* A missing `group` is no error. A namespace sees only its own part of the set, which must stay
+ * valid although it inherits that key. */
+static enum cb_policies_error check_group_last(const struct cb_policy *p)
+{
+    if (cb_policy_get(p, CB_POLICY_GROUP_LAST) == NULL) {
+        return CB_POLICIES_OK;
+    }
+    if (cb_policy_get(p, CB_POLICY_ORDERED) != NULL) {
+        return CB_POLICIES_LAST_WITH_ORDERED;
+    }
+    return cb_policy_get(p, CB_POLICY_UNIQUE) != NULL ? CB_POLICIES_LAST_WITH_UNIQUE
+                                                      : CB_POLICIES_OK;
+}
+
 enum cb_policies_error cb_policies_decode(struct cb_policies *set, struct cb_span bytes)
 {
     *set = (struct cb_policies){0};
@@ -237,6 +251,8 @@ enum cb_policies_error cb_policies_decode(struct cb_policies *set, struct cb_spa
     enum cb_policies_error error = decode_all(set);
     for (uint32_t i = 0; error == CB_POLICIES_OK && i < set->n; i++) {
         inherit(&set->all[i], i > 0 ? &set->all[i - 1] : NULL);
+        error = check_group_last(&set->all[i]);
+        set->culprit = error != CB_POLICIES_OK ? set->all[i].pattern : CB_SPAN_NULL;
     }
     /* Every cycle passes through a dead-letter tube. */
     for (uint32_t i = 0; error == CB_POLICIES_OK && i < set->n; i++) {

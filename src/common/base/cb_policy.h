@@ -79,7 +79,7 @@ struct cb_policies {
     struct cb_policy *all; /* in the order of cb_policy_compare */
     uint32_t n;
     uint32_t longest_chain; /* of dead-letter tubes */
-    struct cb_span culprit; /* after CB_POLICIES_CYCLE or _CHAIN: a tube on the path */
+    struct cb_span culprit; /* after an error: a tube on the path, or the pattern in conflict */
 };
 
 enum cb_policies_error {
@@ -87,7 +87,9 @@ enum cb_policies_error {
     CB_POLICIES_MALFORMED,
     CB_POLICIES_TOO_MANY,
     CB_POLICIES_CYCLE,
-    CB_POLICIES_CHAIN, /* longer than CB_DEAD_LETTER_CHAIN_MAX */
+    CB_POLICIES_CHAIN,             /* longer than CB_DEAD_LETTER_CHAIN_MAX */
+    CB_POLICIES_LAST_WITH_ORDERED, /* both `group-last` and that key apply under one pattern */
+    CB_POLICIES_LAST_WITH_UNIQUE,
 };
 
 bool cb_policy_pattern_is_valid(struct cb_span pattern);

@@ -34,6 +34,12 @@ void ctl_policy_draft_assign(struct ctl_policy_draft *d, const struct cb_policie
     }
 }
 
+static void explain_group_last(struct cb_span pattern, const char *conflict, struct cb_buf *error)
+{
+    cb_buf_printf(error, "%.*s would have group-last %s or group-last=none for it",
+                  CTL_TEXT(pattern), conflict);
+}
+
 static void explain(enum cb_policies_error e, struct cb_span tube, struct cb_buf *error)
 {
     switch (e) {
@@ -53,6 +59,13 @@ static void explain(enum cb_policies_error e, struct cb_span tube, struct cb_buf
     case CB_POLICIES_CHAIN:
         cb_buf_printf(error, "dead letters would pass through more than %d tubes",
                       CB_DEAD_LETTER_CHAIN_MAX);
+        break;
+    case CB_POLICIES_LAST_WITH_ORDERED:
+        explain_group_last(tube, "and ordered, which runs the last put last; set ordered=no",
+                           error);
+        break;
+    case CB_POLICIES_LAST_WITH_UNIQUE:
+        explain_group_last(tube, "and unique, which matches across groups; set unique=none", error);
         break;
     }
 }

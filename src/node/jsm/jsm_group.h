@@ -13,19 +13,22 @@
 
 /* A group is throttled if it has ready jobs, but its limit, order or gate lets none run now. That
  * is normal. An ordered group is blocked if jobs wait behind one that is reserved, buried or being
- * retried. */
+ * retried. A batch is blocked if only buried jobs hold its last job. A held last job counts as
+ * ready, but makes no group throttled or closed. */
 struct jsm_groups_view {
     uint64_t groups, throttled, blocked;
     uint64_t closed;     /* that have ready jobs behind a closed gate */
     uint64_t paused;     /* by an operator, with or without jobs */
     uint64_t jobs;       /* that have a group */
+    uint64_t held_last;  /* ready last jobs whose group has other jobs */
     uint64_t blocked_ns; /* the longest */
-    bool is_throttled;   /* all ready jobs of the tube are in throttled groups */
+    bool is_throttled;   /* all ready jobs of the tube are held, or in throttled groups */
 };
 
 struct jsm_group_view {
     struct cb_span name;
     uint64_t jobs, ready, reserved;
+    uint64_t last, held_last; /* its last jobs, and the ready ones that wait for its others */
     bool is_throttled;
     uint64_t blocker; /* the job that blocks it, or 0 */
     enum cb_state blocker_state;

@@ -110,7 +110,7 @@ void jsm_expiry_kicked(struct jsm_job *j, uint64_t stamp_ns)
 /* ---- overdue jobs ---- */
 
 /* A dead-letter tube often matches the pattern of the tubes that it serves, and so inherits an
- * `expire` that was meant for them. A job of a stalled group is exempt too. */
+ * `expire` that was meant for them. A last job, and a job of a stalled group, are exempt too. */
 bool jsm_expiry_is_exempt(const struct jsm_job *j)
 {
     const struct jsm *m = j->tube->machine;
@@ -118,7 +118,7 @@ bool jsm_expiry_is_exempt(const struct jsm_job *j)
     if ((j->extras == NULL && !is_marked) || !jsm_has(m, JSM_RULE_SPARE_DEAD_LETTERS)) {
         return false;
     }
-    return jsm_group_spares(j) ||
+    return jsm_is_last_job(j) || jsm_group_spares(j) ||
            cb_policies_spare(&m->policies->set, j->tube->policy, jsm_failure_origin(j), is_marked);
 }
 

@@ -91,7 +91,8 @@ void jsm_group_of_restored(const struct jsm_tube *t,
 {
     if (x->group.len == 0) {
         x->group = name_of_body(t, job->body, name);
-        x->place = x->group.len > 0 &&
+        x->is_last = x->group.len > 0 && jsm_group_marks_last(t, job->body);
+        x->place = x->group.len > 0 && x->is_last == 0 &&
                    (job->state != CB_STATE_DELAYED || cb_extras_runs(x, job->reserves) > 0);
     }
     x->place = cb_min(x->place, INT64_MAX); /* next_seq must not overflow */
@@ -125,6 +126,7 @@ static struct jsm_groups *create_groups(struct jsm_tube *t)
     groups->rules = jsm_group_rules(t);
     cb_heap_node_init(&groups->stale);
     cb_list_init(&groups->all);
+    cb_list_init(&groups->holding);
     cb_map_init_charged(&groups->by_name, memory);
     cb_heap_init(&groups->by_rank, jsm_group_rank_less, memory);
     cb_heap_init(&groups->by_offer, jsm_group_offer_less, memory);
@@ -162,6 +164,7 @@ static struct jsm_group *create_group(struct jsm_tube *t, struct cb_span name)
 static void free_group(struct jsm_group *g)
 {
     cb_list_remove(&g->link);
+    jsm_last_jobs_free(g);
     cb_heap_fini(&g->ready);
     cb_heap_fini(&g->first);
     cb_heap_fini(&g->last);
@@ -251,6 +254,7 @@ static void add_member(struct jsm_member *member, struct cb_span name)
     t->machine->all_groups->n_jobs++;
     t->groups->n_jobs++;
     cb_heap_update(&t->groups->by_size, &g->by_size);
+    jsm_last_jobs_add(member);
     if (member->place != 0) {
         join_order(member);
     }
@@ -273,26 +277,31 @@ static void remove_member(struct jsm_member *member)
 {
     struct jsm_group *g = member->group;
     leave_order(member);
+    g->n_jobs--;
+    if (g->batch != NULL) {
+        jsm_last_jobs_remove(member);
+    }
     member->group = NULL;
     g->tube->groups->n_jobs--;
     g->tube->machine->all_groups->n_jobs--;
     jsm_group_rank(g);
-    if (--g->n_jobs > 0) {
+    if (g->n_jobs > 0) {
         cb_heap_update(&g->tube->groups->by_size, &g->by_size);
     } else {
         remove_empty_group(g);
     }
 }
 
-void jsm_group_join(struct jsm_job *j, struct cb_span name, uint64_t place)
+void jsm_group_join(struct jsm_job *j, const struct cb_extras *x)
 {
-    if (name.len > 0) {
+    if (x->group.len > 0) {
         struct jsm_member *member =
             cb_account_malloc(&j->tube->machine->memory.jobs, sizeof(*member));
-        *member = (struct jsm_member){.job = j, .place = place};
+        *member = (struct jsm_member){.job = j, .place = x->place};
         cb_list_init(&member->spared);
         jsm_extras_edit(j)->membership = member;
-        add_member(member, name);
+        j->extras->is_last_job = x->is_last != 0;
+        add_member(member, x->group);
     }
 }
 
@@ -338,6 +347,9 @@ static void count_held(const struct jsm_job *j, int by)
     if (j->stored_state == CB_STATE_RESERVED || jsm_group_awaits_worker(j)) {
         g->n_held += (uint32_t)by;
     }
+    if (j->stored_state == CB_STATE_BURIED && !jsm_is_last_job(j)) {
+        g->n_buried += (uint32_t)by;
+    }
 }
 
 void jsm_group_leave(struct jsm_job *j)
@@ -376,7 +388,7 @@ void jsm_group_enter(struct jsm_job *j)
         return;
     }
     count_held(j, 1);
-    if (member->place == 0 && j->stored_state != CB_STATE_DELAYED) {
+    if (member->place == 0 && j->stored_state != CB_STATE_DELAYED && !jsm_is_last_job(j)) {
         member->place = j->tube->machine->next_seq++;
         join_order(member);
     }

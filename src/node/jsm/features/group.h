@@ -1,10 +1,10 @@
-/* `group`, `group-concurrency` and `ordered` (ADR 31).
+/* `group`, `group-concurrency`, `ordered` (ADR 31) and `group-last` (ADR 43).
  *
  * A job's record has its group and its place in that group's order. Groups are built from the jobs,
  * and their own records add only whose turn it is. All of this follows a job's stored state, so a
  * deferred job (bulk/bulk.h) becomes ready for its group when it is materialized.
  *
- * Owns:     a tube's groups; a job's `group` and `place`, as its membership.
+ * Owns:     a tube's groups; a job's `group` and `place`, as its membership, and its `is_last`.
  * Threads:  one. */
 #ifndef CB_NODE_JSM_FEATURES_GROUP_H
 #define CB_NODE_JSM_FEATURES_GROUP_H
@@ -37,10 +37,19 @@ struct jsm_rank {
 struct jsm_member {
     struct jsm_job *job;
     struct jsm_group *group;
-    uint64_t place; /* 0: it was put or edited with a delay, and is not due yet */
+    uint64_t place; /* 0: a last job, or one put or edited with a delay and not due yet */
     struct cb_heap_node by_first, by_last;
     struct cb_list spared;       /* in its group's list, or in one of jsm_all_groups */
     uint64_t indexed_resumed_ns; /* jsm_group_resumed_ns when it entered the index of `expire` */
+};
+
+/* Exists while its group has a last job. */
+struct jsm_last_jobs {
+    struct cb_heap ready;   /* by priority and id */
+    uint32_t n_last;        /* in any state */
+    uint32_t n_held;        /* the ready ones while the group has another job; otherwise 0 */
+    uint64_t freed_ns;      /* when another job last left, or this was loaded; not replicated */
+    struct cb_list holding; /* in jsm_groups.holding while n_held is not 0 */
 };
 
 struct jsm_group {
@@ -50,9 +59,11 @@ struct jsm_group {
     uint32_t n_closed; /* its ready jobs while its gate is closed; otherwise 0 */
     struct jsm_group_count count;
     uint32_t n_jobs, n_reserved;
-    uint32_t n_held;            /* the reserved jobs, and those that wait for their worker */
-    struct cb_heap ready;       /* jobs, by priority and id */
-    struct cb_heap first, last; /* the members that have a place */
+    uint32_t n_held;             /* the reserved jobs, and those that wait for their worker */
+    uint32_t n_buried;           /* without last jobs */
+    struct cb_heap ready;        /* by priority and id; without last jobs */
+    struct jsm_last_jobs *batch; /* NULL unless it has a last job */
+    struct cb_heap first, last;  /* the members that have a place */
     struct jsm_stored stored;
     uint64_t id;            /* of its record, which exists from its first turn or stall on */
     struct jsm_turn served; /* its last turn */
@@ -91,7 +102,9 @@ struct jsm_groups {
     struct cb_heap by_rank;  /* those with ready jobs */
     struct cb_heap by_offer; /* those that offer a job, by its priority and id */
     struct cb_heap by_size, blocked, closed;
+    struct cb_list holding; /* the struct jsm_last_jobs that have held jobs */
     uint64_t n_jobs, n_reserved, n_throttled;
+    uint64_t n_held_last; /* the sum of their n_held */
 };
 
 /* ---- group.c: membership ---- */
@@ -100,7 +113,7 @@ void jsm_all_groups_init(struct jsm *m);
 void jsm_all_groups_fini(struct jsm *m);
 /* Computes the put's group under its tube's policy. Returns an empty span if it has none. */
 struct cb_span jsm_group_of_put(const struct jsm_put *p, uint8_t name[CB_GROUP_NAME_MAX]);
-/* Sets the group and the place in `x` for a restored job. */
+/* Sets the group, the place and `is_last` in `x` for a restored job. */
 void jsm_group_of_restored(const struct jsm_tube *t,
                            const struct jsm_job_view *job,
                            struct cb_extras *x,
@@ -113,7 +126,7 @@ uint64_t jsm_group_slot(struct cb_span name);
 /* Returns NULL if the tube has no job of that group. */
 struct jsm_group *jsm_group_find(const struct jsm_tube *t, struct cb_span name);
 /* In these five the job has no state. They do nothing for a job without a group. */
-void jsm_group_join(struct jsm_job *j, struct cb_span name, uint64_t place);
+void jsm_group_join(struct jsm_job *j, const struct cb_extras *x);
 void jsm_group_follow_move(struct jsm_job *j);
 void jsm_group_leave_order(struct jsm_job *j);
 void jsm_group_remove(struct jsm_job *j);
@@ -182,6 +195,23 @@ void jsm_groups_update_rules(struct jsm_tube *t, bool has_a_gate);
 /* Ranks stale groups while the entry has steps. */
 void jsm_groups_catch_up(struct jsm *m);
 
+/* ---- group_batch.c: last jobs ---- */
+
+/* Returns true if the tube's policy makes a job with this body and a group a last job. */
+bool jsm_group_marks_last(const struct jsm_tube *t, struct cb_span body);
+/* Returns true if the job's order or batch forbids a move to another tube. */
+bool jsm_group_keeps_in_tube(const struct jsm_job *j);
+/* To be called after `n_jobs` has counted the change. The second needs a group with a last job. */
+void jsm_last_jobs_add(const struct jsm_member *member);
+void jsm_last_jobs_remove(const struct jsm_member *member);
+void jsm_last_jobs_free(struct jsm_group *g);
+/* Updates the counts of held last jobs. The group must have a last job. */
+void jsm_last_jobs_count(struct jsm_group *g);
+/* Returns true if only buried jobs hold a last job. */
+bool jsm_last_jobs_are_blocked(const struct jsm_group *g);
+/* Returns the part of a wait, which ends `elapsed_ns` from now, in which the job was not held. */
+uint64_t jsm_last_job_limit_wait_ns(const struct jsm_job *j, uint64_t wait_ns, uint64_t elapsed_ns);
+
 /* ---- group_record.c ---- */
 
 /* Ranks all groups, once their jobs and the policies are loaded. */
@@ -191,6 +221,34 @@ void jsm_groups_load_done(struct jsm *m);
 static inline struct jsm_member *jsm_member_of(const struct jsm_job *j)
 {
     return j->extras != NULL ? j->extras->membership : NULL;
+}
+
+static inline bool jsm_is_last_job(const struct jsm_job *j)
+{
+    return j->extras != NULL && j->extras->is_last_job;
+}
+
+/* Returns true if the group has both last jobs and others. */
+static inline bool jsm_last_jobs_must_wait(const struct jsm_group *g)
+{
+    return g->batch != NULL && g->n_jobs > g->batch->n_last;
+}
+
+/* Returns true for a last job, in any state, whose group has other jobs. */
+static inline bool jsm_is_held_last_job(const struct jsm_job *j)
+{
+    return jsm_is_last_job(j) && jsm_last_jobs_must_wait(jsm_member_of(j)->group);
+}
+
+/* Returns the group's ready jobs, without held last jobs. */
+static inline const struct cb_heap *jsm_group_ready(const struct jsm_group *g)
+{
+    return g->batch != NULL && !jsm_last_jobs_must_wait(g) ? &g->batch->ready : &g->ready;
+}
+
+static inline uint64_t jsm_count_held_last_jobs(const struct jsm_tube *t)
+{
+    return t->groups != NULL ? t->groups->n_held_last : 0;
 }
 
 #endif

@@ -67,10 +67,12 @@ bool jsm_group_blocked_less(const struct cb_heap_node *a, const struct cb_heap_n
 static struct jsm_job *offer_of(const struct jsm_group *g)
 {
     const struct jsm_group_rules *rules = &g->tube->groups->rules;
-    if (g->ready.len == 0 || g->n_closed > 0 || (rules->limit != 0 && g->n_held >= rules->limit)) {
+    const struct cb_heap *ready = jsm_group_ready(g);
+    if (ready->len == 0 || g->n_closed > 0 || (rules->limit != 0 && g->n_held >= rules->limit)) {
         return NULL;
     }
-    struct jsm_job *j = rules->is_ordered ? jsm_group_first(g) : jsm_job_of(g->ready.nodes[0]);
+    struct jsm_job *j =
+        rules->is_ordered && ready == &g->ready ? jsm_group_first(g) : jsm_job_of(ready->nodes[0]);
     return j->stored_state == CB_STATE_READY ? j : NULL;
 }
 
@@ -95,8 +97,9 @@ struct jsm_rank jsm_ungrouped_rank(const struct jsm_tube *t)
 /* A job that fails again and again is ready for a part of the time, and blocks all along. */
 static void rank_blocked(struct jsm_group *g)
 {
-    const struct jsm_job *j =
-        g->tube->groups->rules.is_ordered && g->first.len > 1 ? jsm_group_first(g) : NULL;
+    bool has_waiters =
+        (g->tube->groups->rules.is_ordered && g->first.len > 1) || jsm_last_jobs_are_blocked(g);
+    const struct jsm_job *j = has_waiters ? jsm_group_first(g) : NULL;
     bool is_blocked = j != NULL && (j->stored_state != CB_STATE_READY || jsm_runs_of(j) > 0);
     if (is_blocked) {
         g->blocked_ns = (int64_t)(g->started_ns != 0 ? g->started_ns : j->created_ns);
@@ -106,7 +109,7 @@ static void rank_blocked(struct jsm_group *g)
 
 static void rank_closed(struct jsm_group *g)
 {
-    uint32_t n_closed = g->gate != NULL && jsm_ask_is_closed(g->gate) ? g->ready.len : 0;
+    uint32_t n_closed = g->gate != NULL && jsm_ask_is_closed(g->gate) ? jsm_group_ready(g)->len : 0;
     if (n_closed != g->n_closed) {
         g->n_closed = n_closed;
         cb_heap_set(&g->tube->groups->closed, &g->by_closed, n_closed > 0);
@@ -130,13 +133,17 @@ static enum jsm_group_flow flow_of(const struct jsm_group *g)
 void jsm_group_rank(struct jsm_group *g)
 {
     struct jsm_groups *groups = g->tube->groups;
+    if (g->batch != NULL) {
+        jsm_last_jobs_count(g);
+    }
     rank_closed(g);
     const struct jsm_job *offer = offer_of(g);
     const struct jsm_rank rank = rank_of(offer, g->served, g->n_held);
     uint64_t offer_id = offer != NULL ? offer->id : 0;
     bool has_new_offer = offer_id != g->offer_id || rank.pri != g->rank.pri;
     bool was_in = cb_heap_node_is_in(&g->by_rank);
-    bool belongs = g->ready.len > 0;
+    uint32_t n_ready = jsm_group_ready(g)->len;
+    bool belongs = n_ready > 0;
     if (was_in != belongs || jsm_rank_less(&rank, &g->rank) || jsm_rank_less(&g->rank, &rank)) {
         groups->n_throttled -= was_in && g->rank.is_throttled;
         groups->n_throttled += belongs && rank.is_throttled;
@@ -145,13 +152,14 @@ void jsm_group_rank(struct jsm_group *g)
     }
     if (has_new_offer) {
         if (groups->by_offer.len + g->tube->ready.len == 0) {
-            jsm_activity_was_closed(g->tube, g->tube->n_ready > 1 ? JSM_THROTTLE_GROUP : 0);
+            bool had_jobs = g->tube->n_ready > 1 + groups->n_held_last;
+            jsm_activity_was_closed(g->tube, had_jobs ? JSM_THROTTLE_GROUP : 0);
         }
         g->offer_id = offer_id;
         cb_heap_set(&groups->by_offer, &g->by_offer, offer != NULL);
     }
     rank_blocked(g);
-    jsm_activity_count_group(g->tube, &g->count, g->ready.len, flow_of(g));
+    jsm_activity_count_group(g->tube, &g->count, n_ready, flow_of(g));
     jsm_group_return_spared(g);
 }
 
@@ -187,8 +195,17 @@ struct jsm_job *jsm_groups_peek(const struct jsm_tube *t)
 {
     const struct jsm_group *g = top_group(t);
     struct jsm_job *j = jsm_groups_next(t);
-    j = j != NULL ? j : jsm_job_of(cb_heap_top(g != NULL ? &g->ready : &t->ready));
-    return j != NULL ? j : jsm_tube_first_ready(t);
+    if (j == NULL) {
+        j = jsm_job_of(cb_heap_top(g != NULL ? jsm_group_ready(g) : &t->ready));
+    }
+    if (j == NULL) {
+        j = jsm_tube_first_ready(t);
+    }
+    if (j == NULL && t->groups->n_held_last > 0) {
+        j = jsm_job_of(
+            CB_CONTAINER(t->groups->holding.next, struct jsm_last_jobs, holding)->ready.nodes[0]);
+    }
+    return j;
 }
 
 void jsm_group_take_turn(const struct jsm_job *j)

@@ -88,7 +88,7 @@ struct cb_reply jsm_move_operate(struct jsm *m, const struct cb_command *cmd)
     }
     struct jsm_tube *to = cmd->note.len > 0 ? jsm_tube_find(m, cmd->note) : j->tube;
     if (to != j->tube) {
-        if (jsm_member_of(j) != NULL && cb_policy_is_ordered(j->tube->policy)) {
+        if (jsm_group_keeps_in_tube(j)) {
             return refuse(CB_MOVE_ORDERED);
         }
         if (key_waits_in(to, j)) {

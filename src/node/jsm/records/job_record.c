@@ -101,7 +101,8 @@ static bool fits_the_state(const struct jsm_load *l, const struct jsm_job_fields
 {
     const struct jsm *m = l->m;
     const struct cb_extras *x = &f->extras;
-    bool lacks_place = x->group.len > 0 && x->place == 0 && f->state != CB_STATE_DELAYED;
+    bool lacks_place =
+        x->group.len > 0 && x->is_last == 0 && x->place == 0 && f->state != CB_STATE_DELAYED;
     return l->b == 0 && l->a < m->next_job_id && jsm_job_get(m, l->a) == NULL &&
            f->seq < m->next_seq && m->now_ns - f->created_ns <= INT64_MAX && !lacks_place &&
            (x->place == 0 || x->place < m->next_seq);

@@ -9,7 +9,10 @@
 struct cb_heap *jsm_ask_ready_heap(const struct jsm_job *j)
 {
     const struct jsm_member *member = jsm_member_of(j);
-    return member != NULL ? &member->group->ready : &j->tube->ready;
+    if (member == NULL) {
+        return &j->tube->ready;
+    }
+    return jsm_is_last_job(j) ? &member->group->batch->ready : &member->group->ready;
 }
 
 struct jsm_gate *jsm_ask_gate(const struct jsm_tube *t, struct cb_span group)

@@ -29,7 +29,12 @@ static struct jsm_group_view view_of(const struct jsm_group *g)
                                .jobs = g->n_jobs,
                                .ready = g->ready.len,
                                .reserved = g->n_reserved,
-                               .is_throttled = g->ready.len > 0 && g->rank.is_throttled};
+                               .is_throttled = jsm_group_ready(g)->len > 0 && g->rank.is_throttled};
+    if (g->batch != NULL) {
+        v.ready += g->batch->ready.len;
+        v.last = g->batch->n_last;
+        v.held_last = g->batch->n_held;
+    }
     if (cb_heap_node_is_in(&g->by_blocked)) {
         v.blocker = jsm_group_first(g)->id;
         v.blocker_state = jsm_group_first(g)->stored_state;
@@ -54,8 +59,9 @@ struct jsm_groups_view jsm_read_groups(const struct jsm *m, uint32_t tube)
                                     .closed = groups->closed.len,
                                     .paused = paused,
                                     .jobs = groups->n_jobs,
+                                    .held_last = groups->n_held_last,
                                     .blocked_ns = longest.blocked_ns,
-                                    .is_throttled = groups->n_throttled > 0 &&
+                                    .is_throttled = groups->n_throttled + groups->n_held_last > 0 &&
                                                     jsm_groups_next(groups->tube) == NULL};
 }
 

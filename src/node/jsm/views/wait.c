@@ -53,7 +53,7 @@ static bool note_wait(struct search *s, const struct jsm_job *j)
         uint64_t now_ns = j->tube->machine->now_ns + s->elapsed_ns;
         wait_ns = cb_min(wait_ns, cb_excess(now_ns, jsm_seconds(group->waits_from_s)));
     }
-    s->longest_ns = cb_max(s->longest_ns, wait_ns);
+    s->longest_ns = cb_max(s->longest_ns, jsm_last_job_limit_wait_ns(j, wait_ns, s->elapsed_ns));
     return s->longest_ns + CB_NS_PER_S >= jsm_job_age_ns(j) + s->elapsed_ns;
 }
 
@@ -74,10 +74,12 @@ static void note_next_jobs(struct search *s, const struct jsm_tube *t)
     const struct cb_heap *ranked = &t->groups->by_rank;
     const struct cb_heap *offers = &t->groups->by_offer;
     for (uint32_t i = 0; i < ranked->len && i < GROUPS_MAX; i++) {
-        note_next_job(s, &CB_CONTAINER(ranked->nodes[i], struct jsm_group, by_rank)->ready);
+        note_next_job(s,
+                      jsm_group_ready(CB_CONTAINER(ranked->nodes[i], struct jsm_group, by_rank)));
     }
     if (offers->len > 0) {
-        note_next_job(s, &CB_CONTAINER(offers->nodes[0], struct jsm_group, by_offer)->ready);
+        note_next_job(s,
+                      jsm_group_ready(CB_CONTAINER(offers->nodes[0], struct jsm_group, by_offer)));
     }
 }
 

@@ -1,5 +1,5 @@
 foreach(name put tube reserve job time conn stats session limits records lazy level source policy window work
-    bodies list group gate watches idle namespace caps pause failure invariants order late event kick_order edit
+    bodies list group batch gate watches idle namespace caps pause failure invariants order late event kick_order edit
     schedule_outcome move keep debounce)
   cb_test(test_jsm_${name}
     SOURCES test_jsm_${name}.c

@@ -64,7 +64,8 @@ static struct cb_span any_body(struct seeded_log *l)
     struct cb_buf *text = new_text(l);
     uint32_t key = below(l, 3);
     uint32_t group = percent(l, 70) ? key : below(l, 5);
-    cb_buf_printf(text, "{\"k\":%u,\"g\":%u}%*s", key, group, percent(l, 25) ? 70 : 0, "");
+    const char *mark = l->last_level >= JSM_LEVEL_KEPT_MOVES && percent(l, 25) ? ",\"z\":true" : "";
+    cb_buf_printf(text, "{\"k\":%u,\"g\":%u%s}%*s", key, group, mark, percent(l, 25) ? 70 : 0, "");
     return cb_buf_span(text);
 }
 
@@ -94,6 +95,8 @@ static struct cb_policy_value any_value(struct seeded_log *l, enum cb_policy_key
         return (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span("k", v.n > 1)};
     case CB_POLICY_GROUP:
         return (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("g")};
+    case CB_POLICY_GROUP_LAST:
+        return (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("z")};
     case CB_POLICY_COUNT_RELEASES:
     case CB_POLICY_ON_DUPLICATE:
     case CB_POLICY_ORDERED:
@@ -135,6 +138,11 @@ static struct cb_span any_policies(struct seeded_log *l)
                 p.values[key] = percent(l, 5) ? (struct cb_policy_value){.is_set = true}
                                               : any_value(l, (enum cb_policy_key)key);
             }
+        }
+        if (p.values[CB_POLICY_GROUP_LAST].n > 0 && percent(l, 95)) { /* or the set is refused */
+            p.values[CB_POLICY_GROUP] = any_value(l, CB_POLICY_GROUP);
+            p.values[CB_POLICY_ORDERED] = (struct cb_policy_value){.is_set = true};
+            p.values[CB_POLICY_UNIQUE] = (struct cb_policy_value){.is_set = true};
         }
         p.values[CB_POLICY_KEEP] = p.values[CB_POLICY_TURNS]; /* only stored jobs show it */
         cb_policy_encode(text, &p);

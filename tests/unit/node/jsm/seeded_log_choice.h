@@ -21,7 +21,7 @@ static inline bool percent(struct seeded_log *l, uint32_t p)
 static inline unsigned keys_end(const struct seeded_log *l)
 {
     if (l->last_level >= JSM_LEVEL_MOVE) {
-        return CB_POLICY_KEY_END;
+        return l->last_level > JSM_LEVEL_MOVE ? CB_POLICY_KEY_END : CB_POLICY_GROUP_LAST;
     }
     return l->last_level > JSM_LEVEL_ORDER ? CB_POLICY_MAX_WAIT : CB_POLICY_KEEP;
 }
