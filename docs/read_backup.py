@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints the jobs of a backup as lines of JSON, bodies in base64.  usage: read_backup.py < FILE
 
-Formats 1 to 8. Numbers are little-endian, times are nanoseconds since 1970.
+Formats 1 to 9. Numbers are little-endian, times are nanoseconds since 1970.
 
     file    "CBBACKUP", u32 version, parts: first the head, then those with jobs, last an empty one
     part    u32 packed length, u32 plain length, a zlib stream,
@@ -16,7 +16,7 @@ Formats 1 to 8. Numbers are little-endian, times are nanoseconds since 1970.
 
 A file with notes has version 2, or 3 if a policy needs feature level 6, or 4 if it has schedules, or 5 if a
 note needs feature level 7, or 6 if a note or a pause needs feature level 8, or 7 if a note needs feature level 9,
-or 8 for feature level 10. A pipe gets version 1, which is written before any note is known.
+or 8 for feature level 10, or 9 for feature level 11. A pipe gets version 1, which is written before any note is known.
 The checksums are always computed as if the version were 1. Notes are printed in base64.
 
 Ids rise. `due_ns` is for delayed jobs; buried ones are kicked in the order of `rank`.
@@ -36,8 +36,8 @@ STATES = {1: "ready", 2: "delayed", 3: "reserved", 4: "buried"}
 
 
 def parts(file):
-    if file.read(12) not in [b"CBBACKUP%c\0\0\0" % version for version in range(1, 9)]:
-        sys.exit("this is no backup of format 1 to 8")
+    if file.read(12) not in [b"CBBACKUP%c\0\0\0" % version for version in range(1, 10)]:
+        sys.exit("this is no backup of format 1 to 9")
     crc, plain = zlib.crc32(MAGIC), None
     while plain != b"":
         lengths = file.read(8)

@@ -33,7 +33,7 @@ static bool has_progress(const struct wire_tube_row *t)
 
 static bool has_work(const struct wire_tube_row *t)
 {
-    return t->ready > t->dead_letters;
+    return t->ready > t->dead_letters + t->groups.held_last_jobs;
 }
 
 static uint64_t backlog_of(const struct wire_tube_row *t)

@@ -27,10 +27,13 @@
 #define VERSION_GATES 6
 #define VERSION_EDITS 7
 #define VERSION_MOVES 8
+#define VERSION_BATCHES 9
+#define VERSION_MAX VERSION_BATCHES
 #define LEVEL_OF_NEWER_POLICIES 6
 #define LEVEL_OF_GATES 8
 #define LEVEL_OF_EDITS 9
 #define LEVEL_OF_MOVES 10
+#define LEVEL_OF_BATCHES 11
 /* A part ends with the job that takes it beyond this. */
 #define PART_SIZE (256 * CB_KIB)
 /* Bounds what a damaged length can make a reader allocate. */
@@ -61,7 +64,7 @@ static uint8_t version_of_contents(const struct file *f)
         return VERSION_PLAIN;
     }
     if (f->level >= LEVEL_OF_MOVES) {
-        return VERSION_MOVES;
+        return f->level >= LEVEL_OF_BATCHES ? VERSION_BATCHES : VERSION_MOVES;
     }
     if (f->level >= LEVEL_OF_GATES) {
         return f->level >= LEVEL_OF_EDITS ? VERSION_EDITS : VERSION_GATES;
@@ -313,13 +316,13 @@ static bool read_magic(struct file *f)
     cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
     /* Writers use only the first of the four bytes. */
-    f->needs_later_release = f->stated_version > VERSION_MOVES && f->stated_version <= UINT8_MAX;
-    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_MOVES) ||
+    f->needs_later_release = f->stated_version > VERSION_MAX && f->stated_version <= UINT8_MAX;
+    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_MAX) ||
            CB_FAIL(f->error,
                    "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12: it has "
                    "backup format %" PRIu64 ", and release " CB_VERSION " reads formats 1 to %d; "
                    "use the release that made the backup",
-                   f->name, f->stated_version, VERSION_MOVES);
+                   f->name, f->stated_version, VERSION_MAX);
 }
 
 static bool read_part(struct file *f, struct cb_reader *out)
@@ -440,7 +443,8 @@ static bool read_end(struct file *f)
         (f->stated_version == VERSION_LEVEL_7 && f->level <= LEVEL_OF_NEWER_POLICIES) ||
         (f->stated_version == VERSION_GATES && f->level < LEVEL_OF_GATES) ||
         (f->stated_version == VERSION_EDITS && f->level < LEVEL_OF_EDITS) ||
-        (f->stated_version == VERSION_MOVES && f->level < LEVEL_OF_MOVES)) {
+        (f->stated_version == VERSION_MOVES && f->level < LEVEL_OF_MOVES) ||
+        (f->stated_version == VERSION_BATCHES && f->level < LEVEL_OF_BATCHES)) {
         return CB_FAIL(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
     }
     if (fgetc(f->stream) != EOF) {

@@ -9,11 +9,11 @@
 #include "common/base/cb_mem.h"
 #include "ctl/archive/binlog_record.h"
 
-enum stage { STAGE_AT_ONCE, STAGE_BURIED, STAGE_PLACED, STAGE_NOT_DUE };
+enum stage { STAGE_AT_ONCE, STAGE_BURIED, STAGE_PLACED, STAGE_NOT_DUE, STAGE_LAST };
 
 struct held {
     uint64_t rank;
-    uint64_t stage : 2, at : 62; /* `at` is its offset in the file */
+    uint64_t stage : 3, at : 61; /* `at` is its offset in the file */
 };
 
 struct kick_order {
@@ -42,6 +42,9 @@ static struct held order_of(const struct kick_order *k, const struct archive_job
     if (!k->has_groups || !cb_extras_decode(job->extras, &x) || x.group.len == 0) {
         return (struct held){.stage = STAGE_AT_ONCE};
     }
+    if (x.is_last != 0) {
+        return (struct held){.stage = STAGE_LAST};
+    }
     return x.place != 0 ? (struct held){.stage = STAGE_PLACED, .rank = x.place}
                         : (struct held){.stage = STAGE_NOT_DUE, .rank = job->due_ns};
 }
@@ -62,7 +65,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     cb_buf_clear(&k->record);
     binlog_record_encode(job, &k->record);
     cb_buf_append(&k->record, job->extras.ptr, job->extras.len);
-    b.at = k->file_len & (UINT64_MAX >> 2);
+    b.at = k->file_len & (UINT64_MAX >> 3);
     size_t len = cb_buf_len(&k->record);
     cb_buf_append(&k->held, &b, sizeof(b));
     k->file_len += sizeof(len) + len;

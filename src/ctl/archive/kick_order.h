@@ -1,6 +1,7 @@
 /* A sink in front of a destination for which the order of arrival matters. It holds back the buried
  * jobs, and passes them in the order of kicks. The other jobs that have a group follow in their
- * order, so that a worker never gets one before the job that it must wait for has arrived.
+ * order, and then the last jobs of batches, so that a worker never gets one before the jobs that it
+ * must wait for have arrived.
  *
  * Owns:     a temporary file with the held jobs, and 16 bytes of memory for each of them. Ending it
  *           ends the next sink.

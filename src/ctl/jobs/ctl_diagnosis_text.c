@@ -136,7 +136,8 @@ static void describe_limit(struct cb_buf *out, uint32_t throttle)
 static void describe_blocker(struct cb_buf *out, const struct wire_tube_row *t)
 {
     const struct wire_tube_suspect *s = &t->flow.suspect;
-    cb_buf_printf(out, " An ordered group has been blocked for %s",
+    cb_buf_printf(out, " %s has been blocked for %s",
+                  t->groups.held_last_jobs > 0 ? "A batch" : "An ordered group",
                   ctl_text_time(s->id != 0 ? s->blocked_ms : t->groups.blocked_ms).text);
     if (s->id != 0) {
         cb_buf_printf(out, " by job %" PRIu64 ", which %s", s->id,
@@ -267,7 +268,7 @@ static void describe_wait(struct cb_buf *out, const struct wire_tube_row *t, boo
     case TUBE_OK:
     case TUBE_FAILED:
     case TUBE_RETRYING:
-        if (t->ready > t->dead_letters && ctl_tube_is_unwatched(t)) {
+        if (t->ready > t->dead_letters + t->groups.held_last_jobs && ctl_tube_is_unwatched(t)) {
             cb_buf_append_str(out, " No worker watches the tube.");
         }
     }
@@ -332,6 +333,16 @@ void ctl_diagnosis_facts(struct cb_buf *out, const struct wire_tube_row *t)
     take_sentences(out, &text);
 }
 
+static void describe_batch(struct cb_buf *out, const struct wire_group_row *g)
+{
+    uint64_t left = ctl_group_batch_left(g);
+    cb_buf_printf(out, " It is a last job, and waits for %" PRIu64 " other job%s of its group.",
+                  left, ctl_text_plural(left));
+    if (g->blocker != 0 && g->blocker_state == CB_STATE_BURIED) {
+        cb_buf_printf(out, " Job %" PRIu64 " is buried; kick or delete it.", g->blocker);
+    }
+}
+
 void ctl_diagnosis_of_job(struct cb_buf *out,
                           const struct wire_tube_row *t,
                           const struct wire_job_row *job,
@@ -339,12 +350,14 @@ void ctl_diagnosis_of_job(struct cb_buf *out,
 {
     struct cb_buf text = CB_BUF_NULL;
     struct wire_tube_row own = *t; /* without what concerns only other groups */
-    own.groups = (struct wire_tube_groups){0};
+    own.groups = (struct wire_tube_groups){.held_last_jobs = t->groups.held_last_jobs};
     if (own.flow.suspect.role == WIRE_SUSPECT_BLOCKS) {
         own.flow.suspect = (struct wire_tube_suspect){0};
     }
     if (job->condition == CB_CONDITION_FAILED) {
         cb_buf_append_str(&text, " It has failed, and is a dead letter.");
+    } else if (job->is_last && group != NULL && group->held_last_jobs > 0) {
+        describe_batch(&text, group);
     } else if (t->pause_left_ms == 0 && group != NULL && group->gate != CB_GATE_OPEN) {
         cb_buf_printf(&text, " Its group is closed by %s for another %s.", ctl_group_gate(group),
                       ctl_text_time(group->gate_left_ms).text);

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/base/cb_math.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_json.h"
@@ -19,10 +20,18 @@ const char *ctl_group_gate(const struct wire_group_row *g)
     return g->gate < CB_GATE_END ? names[g->gate] : "unknown";
 }
 
+uint64_t ctl_group_batch_left(const struct wire_group_row *g)
+{
+    return cb_excess(g->jobs, g->last_jobs);
+}
+
 void ctl_group_print(struct cb_buf *out, const struct wire_group_row *g)
 {
     ctl_text_escape(out, g->name, SIZE_MAX);
     cb_buf_printf(out, ": %" PRIu64 " job%s", g->jobs, ctl_text_plural(g->jobs));
+    if (g->last_jobs > 0) {
+        cb_buf_printf(out, ", %" PRIu64 " left before the last", ctl_group_batch_left(g));
+    }
     if (g->gate != CB_GATE_OPEN) {
         cb_buf_printf(out, ", closed by %s, opens in %s", ctl_group_gate(g),
                       ctl_text_time(g->gate_left_ms).text);
@@ -34,10 +43,16 @@ void ctl_group_print(struct cb_buf *out, const struct wire_group_row *g)
     cb_buf_append_str(out, "\n");
 }
 
-static void add_rows(struct cb_buf *out, const struct wire_group_row *rows, uint32_t n)
+static void
+add_rows(struct cb_buf *out, const struct wire_group_row *rows, uint32_t n, bool has_batch)
 {
     for (const struct wire_group_row *g = rows; g < rows + n; g++) {
         cb_buf_printf(out, "%" PRIu64 "\t%" PRIu64 "\t%" PRIu64, g->jobs, g->ready, g->reserved);
+        if (g->last_jobs > 0) {
+            cb_buf_printf(out, "\t%" PRIu64, ctl_group_batch_left(g));
+        } else if (has_batch) {
+            cb_buf_append_str(out, "\t-");
+        }
         if (g->blocker != 0) {
             cb_buf_printf(out, "\t%s\t%" PRIu64 " (%s)\t", ctl_text_time(g->blocked_ms).text,
                           g->blocker, blocker_state(g));
@@ -52,9 +67,14 @@ static void add_rows(struct cb_buf *out, const struct wire_group_row *rows, uint
 static void
 print_table(struct cb_buf *out, const char *title, const struct wire_group_row *rows, uint32_t n)
 {
-    struct cli_table table = {.align = ">>>><"};
-    cb_buf_printf(&table.rows, "JOBS\tREADY\tRESERVED\tBLOCKED\tBY JOB\t%s\n", title);
-    add_rows(&table.rows, rows, n);
+    bool has_batch = false;
+    for (uint32_t i = 0; i < n; i++) {
+        has_batch |= rows[i].last_jobs > 0;
+    }
+    struct cli_table table = {.align = has_batch ? ">>>>><" : ">>>><"};
+    cb_buf_printf(&table.rows, "JOBS\tREADY\tRESERVED\t%sBLOCKED\tBY JOB\t%s\n",
+                  has_batch ? "BATCH LEFT\t" : "", title);
+    add_rows(&table.rows, rows, n, has_batch);
     cb_buf_append_str(out, "\n");
     cli_table_flush(&table, out);
 }
@@ -109,6 +129,9 @@ json_t *ctl_group_json(const struct wire_group_row *g)
     ctl_json_set_number(object, "jobs", g->jobs);
     ctl_json_set_number(object, "ready", g->ready);
     ctl_json_set_number(object, "reserved", g->reserved);
+    if (g->last_jobs > 0) {
+        ctl_json_set_number(object, "batch_left", ctl_group_batch_left(g));
+    }
     ctl_json_set_number(object, "blocked_ms", g->blocked_ms);
     ctl_json_set(object, "blocker",
                  g->blocker != 0 ? json_pack("{s:I,s:s}", "id", (json_int_t)g->blocker, "state",

@@ -20,5 +20,7 @@ const char *ctl_group_gate(const struct wire_group_row *g);
 void ctl_group_print(struct cb_buf *out, const struct wire_group_row *g);
 /* Returns an object in which "text" is the escaped name. */
 json_t *ctl_group_json(const struct wire_group_row *g);
+/* Returns the number of jobs that the group's last jobs wait for. */
+uint64_t ctl_group_batch_left(const struct wire_group_row *g);
 
 #endif

@@ -119,6 +119,10 @@ static const char *check_policies(struct cb_span bytes)
     struct cb_policies set;
     enum cb_policies_error error = cb_policies_decode(&set, bytes);
     cb_policies_fini(&set);
+    if (error == CB_POLICIES_LAST_WITH_ORDERED || error == CB_POLICIES_LAST_WITH_UNIQUE) {
+        return "with the policies outside the namespace, a tube would have group-last together "
+               "with ordered or unique; turn one of them off for that tube";
+    }
     return error == CB_POLICIES_TOO_MANY || bytes.len > CB_JOB_SIZE_MAX
                ? "the cluster would have too many policies"
            : error != CB_POLICIES_OK ? "with the policies outside the namespace, dead letters "

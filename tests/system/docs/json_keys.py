@@ -74,6 +74,8 @@ def make_jobs(c, client):
     finished = int(c.tool.text("schedule", "run", "daily", c.via_nodes))
     client.delete(finished)
     until("the history", 60, lambda: c.tool.json("jobs", "--finished", c.via_nodes)["jobs"])
+    set_policy(c, "imports", "group=json:batch", "group-last=json:last")
+    others.append(put(client, "imports", b'{"batch":1,"last":true}'))
     return blocker, *others, dead_letter, edited, finished
 
 

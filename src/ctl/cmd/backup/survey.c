@@ -96,6 +96,7 @@ static bool on_job(struct archive_sink *sink, const struct archive_job *job)
     struct cb_extras x;
     if (cb_extras_decode(job->extras, &x) && x.group.len > 0) {
         s->digest = mix(s->digest, x.place);
+        t->has_last_job |= x.is_last != 0;
     }
     if (t->jobs++ == 0) {
         /* A cluster's creation times differ slightly between its backups, but its ids are

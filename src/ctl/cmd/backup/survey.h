@@ -25,6 +25,7 @@ struct survey_subset {
     uint64_t jobs, pauses, bytes;
     /* Its oldest job: the id, and a digest that is the same in other copies of the same queue. */
     uint64_t first_id, first_digest;
+    bool has_last_job;
     uint64_t part; /* for the survey's user */
     char tube[CB_TUBE_NAME_MAX + 1], origin[CB_TUBE_NAME_MAX + 1];
 };

@@ -17,12 +17,12 @@ async function pauseOrResume(group, text, isPaused) {
   }
 }
 
-function drawGroup(row, { name, text: escaped, jobs, reserved, closed, blocker, blocked_ms }) {
+function drawGroup(row, { name, text: escaped, jobs, batch_left, reserved, closed, blocker, blocked_ms }) {
   const text = visible(name) || escaped;
   const isPaused = closed?.cause === "pause";
   fill(row, {
     text,
-    jobs: number(jobs),
+    jobs: batch_left === undefined ? number(jobs) : `${number(batch_left)} left + ${number(jobs - batch_left)} last`,
     reserved: number(reserved),
     cause: closed?.cause.replace("group-", "") ?? "",
     left: closed ? time(closed.left_ms) : "–",
