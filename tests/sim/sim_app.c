@@ -360,8 +360,9 @@ void app_send_put(struct app *a)
         return;
     }
     uint32_t tenant = seen_tenant(a->put.body);
-    snprintf(body, sizeof body, "{\"key\":%u,\"version\":%u,\"%s\":%u," PADDING "}",
-             a->put.body.key, a->put.body.version, tenant != 0 ? "tenant" : "guest", tenant);
+    snprintf(body, sizeof body, "{\"key\":%u,\"version\":%u,\"%s\":%u,\"last\":%s," PADDING "}",
+             a->put.body.key, a->put.body.version, tenant != 0 ? "tenant" : "guest", tenant,
+             seen_is_last(a->put.body) ? "true" : "false");
     snprintf(text, sizeof text, "put %u %u %u %zu\r\n%s\r\n", a->put.body.version % 3,
              a->put.delay_s, a->tube->ttr_s, strlen(body), body);
     struct seen_put *p = cb_malloc(sizeof *p);

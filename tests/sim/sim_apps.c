@@ -53,7 +53,9 @@ static void draw_retries(struct sim *s, struct seen_tube *t)
 static void draw_group_rules(struct sim *s, struct seen_tube *t)
 {
     uint64_t limit = set(t, CB_POLICY_GROUP_CONCURRENCY, sim_between(s, 0, 2))->n;
-    bool is_ordered = set(t, CB_POLICY_ORDERED, !sim_one_in(s, 3))->n;
+    bool is_ordered =
+        set(t, CB_POLICY_ORDERED, seen_policy(t, CB_POLICY_GROUP_LAST) == 0 && !sim_one_in(s, 3))
+            ->n;
     set(t, CB_POLICY_TURNS, sim_one_in(s, 3));
     set(t, CB_POLICY_GROUP_BACKOFF, sim_one_in(s, 3));
     bool has_rate = sim_one_in(s, 3);
@@ -96,6 +98,9 @@ static void draw_tube(struct sim *s, struct seen_tube *t, uint32_t number)
     }
     if (sim_one_in(s, 3)) {
         set(t, CB_POLICY_GROUP, 1)->text = cb_span_str("tenant");
+    } else if (seen_policy(t, CB_POLICY_UNIQUE) == 0 && sim_one_in(s, 2)) {
+        set(t, CB_POLICY_GROUP, 1)->text = cb_span_str("tenant");
+        set(t, CB_POLICY_GROUP_LAST, 1)->text = cb_span_str("last");
     }
     /* P22 cannot see what `expire` deletes, so few tubes have it without a dead-letter tube. */
     if (sim_one_in(s, seen_policy(t, CB_POLICY_DEAD_LETTER) > 0 ? 2 : 10)) {

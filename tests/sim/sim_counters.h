@@ -103,6 +103,7 @@
     X(p32_after_loss, "of those, by a worker that had lost its connection")                        \
     X(p33_runs, "runs of keys whose bodies are updated")                                           \
     X(p36_tries, "commands on the ids of another namespace")                                       \
+    X(p38_waits, "pairs of a last job that ran and a job that it had to wait for")                 \
     X(late_puts, "puts that were kept aside because their resends came first")                     \
     X(grants_repeated, "grants that a proxy had confirmed after a gap")                            \
     X(grants_withheld, "grants that had ended by then")                                            \

@@ -58,7 +58,7 @@ static void check_grant(struct sim_oracle *o, const struct model_job *j, uint64_
     check_limit(o, j, CB_POLICY_RATE, n_granted);
     bool is_kept_dead_letter = j->origin.len > 0 && !model_is_overdue(m, j);
     uint64_t ordered_until = j->tube->groups.ordered_until;
-    if (expire != NULL && !is_kept_dead_letter &&
+    if (expire != NULL && !is_kept_dead_letter && !j->is_last &&
         (ordered_until == 0 || m->now >= ordered_until + expire->n * CB_NS_PER_S) &&
         m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S) {
         sim_oracle_violated(o, "P20", "job %" PRIu64 " was reserved after it had expired", j->id);

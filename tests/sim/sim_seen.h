@@ -12,7 +12,7 @@
 /* The shortest timeout of a careful producer. A proxy does not notice a shorter gap. */
 #define SEEN_PATIENCE_MIN_NS (1300 * CB_NS_PER_MS)
 
-/* The body {"key":KEY,"version":VERSION,"tenant":TENANT}. */
+/* The body {"key":KEY,"version":VERSION,"tenant":TENANT,"last":BOOLEAN}. */
 struct seen_body {
     uint32_t key, version;
 };
@@ -26,6 +26,12 @@ static inline bool seen_is_equal(struct seen_body a, struct seen_body b)
 static inline uint32_t seen_tenant(struct seen_body body)
 {
     return body.key % 8 == 7 ? 0 : 1 + body.key / 3;
+}
+
+/* Returns true if the body makes a last job in a tube with `group-last`. */
+static inline bool seen_is_last(struct seen_body body)
+{
+    return body.version % 4 == 3 || body.version == 8;
 }
 
 struct seen_conn {
@@ -151,7 +157,7 @@ uint64_t seen_incident_ns(const struct sim *s,
 void seen_check_puts(struct sim *s, struct seen_tube *t);
 /* P23: attempts never exceed the runs that can have started. */
 void seen_check_attempts(struct sim *s, struct seen_tube *t);
-/* P29 and P30: groups keep their limit and their order. */
+/* P29, P30 and P38: groups keep their limit and their order, and no last job runs early. */
 void seen_check_groups(struct sim *s, struct seen_tube *t);
 /* P32 and P33: effects keep their order, and an old body does not run after a newer one. */
 void seen_check_effects(struct sim *s, const struct seen_tube *t);

@@ -1,8 +1,9 @@
 /* P29: workers never hold more jobs of a group than its limit.
  * P30: no job of an ordered group runs or fails before the last run of an earlier put's job, and
  *      none expires while such a job is buried.
+ * P38: no last job is reserved while another job of its group is in the tube.
  *
- * A client knows only that an event lay between its command and the reply, so both checks use what
+ * A client knows only that an event lay between its command and the reply, so the checks use what
  * is certain for every such moment. */
 #include <inttypes.h>
 
@@ -153,6 +154,52 @@ static void check_expiry(struct sim *s, const struct seen_tube *t, const struct 
     }
 }
 
+/* ---- P38 ---- */
+
+/* Returns a time at which the job was still in its tube, because a worker got or held it later. */
+static uint64_t present_until_ns(const struct seen_tube *t, uint64_t id)
+{
+    uint64_t until_ns = 0;
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        if (j->id == id && (j->how == SEEN_RUN || j->how == SEEN_UNREAD)) {
+            until_ns = cb_max(until_ns, cb_max(j->asked_ns, j->held_until_ns));
+        }
+    }
+    return until_ns;
+}
+
+/* Returns a time before which the run's reserve cannot have been served. */
+static uint64_t earliest_grant_ns(const struct seen_tube *t, const struct seen_job *run)
+{
+    uint64_t put_ns = run->at_ns;
+    for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
+        if (seen_is_equal(p->body, run->body) && (p->id == run->id || p->id == 0)) {
+            put_ns = cb_min(put_ns, p->sent_ns);
+        }
+    }
+    return cb_max(put_ns, run->asked_ns);
+}
+
+static void check_last_job(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+{
+    uint64_t from_ns = earliest_grant_ns(t, run);
+    for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
+        if (p->id == 0 || p->answered_ns >= from_ns || seen_is_last(p->body) ||
+            !share_group(p->body, run->body)) {
+            continue;
+        }
+        uint64_t until_ns = present_until_ns(t, p->id);
+        s->counters.p38_waits += until_ns > 0;
+        if (until_ns > run->at_ns) {
+            sim_fail(s, "P38",
+                     "the last job %" PRIu64 " of %s ran at %" PRIu64 " ms, but job %" PRIu64
+                     " of its group was there from %" PRIu64 " to %" PRIu64 " ms",
+                     run->id, t->name, run->at_ns / CB_NS_PER_MS, p->id,
+                     p->answered_ns / CB_NS_PER_MS, until_ns / CB_NS_PER_MS);
+        }
+    }
+}
+
 void seen_check_groups(struct sim *s, struct seen_tube *t)
 {
     if (seen_policy(t, CB_POLICY_GROUP) == 0) {
@@ -161,6 +208,10 @@ void seen_check_groups(struct sim *s, struct seen_tube *t)
     for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
         if (was_held_at(j, j->at_ns)) {
             check_limit(s, t, j);
+        }
+        if (j->how == SEEN_RUN && seen_is_last(j->body) &&
+            seen_policy(t, CB_POLICY_GROUP_LAST) > 0) {
+            check_last_job(s, t, j);
         }
     }
     for (struct seen_put *p = t->puts; p != NULL; p = p->next) {
