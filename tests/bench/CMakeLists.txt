@@ -9,8 +9,9 @@ target_compile_definitions(waitaof_load PRIVATE WAITAOF)
 cb_program(nats_load SOURCES nats_load.c LINK ctl_bench)
 cb_program(rabbit_load SOURCES rabbit_load.c LINK ctl_bench)
 cb_program(etcd_load SOURCES etcd_load.c LINK ctl_bench)
+cb_program(group_load SOURCES group_load.c LINK ctl_bench)
 cb_program(no_io_uring SOURCES no_io_uring.c)
-set_target_properties(no_io_uring bench_jsm bench_apply bench_groups bench_wire redis_load waitaof_load nats_load rabbit_load etcd_load
+set_target_properties(no_io_uring bench_jsm bench_apply bench_groups bench_wire redis_load waitaof_load nats_load rabbit_load etcd_load group_load
   PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 if(FUSE3_FOUND)
   cb_program(slow_reads SOURCES slow_reads.c LINK cb_base)

@@ -18,6 +18,7 @@ static const struct shape {
     unsigned blocked_jobs;
     bool is_ordered;
     unsigned closed_groups; /* which the blocked jobs are in; 0: one, whose first job is buried */
+    bool has_last_jobs;     /* the blocked jobs are last jobs, one for each group */
 } shapes[] = {
     {.name = "plain"},
     {"one group", .groups = 1},
@@ -26,6 +27,7 @@ static const struct shape {
     {"100,000 ordered groups", 100000, .is_ordered = true},
     {"behind one blocked group", BATCH, JOBS, .is_ordered = true},
     {"ten beside 100,000 closed", 10, JOBS, .closed_groups = 100000},
+    {"100,000 batches", 100000, 100000, .has_last_jobs = true},
 };
 
 enum { SHAPES = sizeof(shapes) / sizeof(shapes[0]) };
@@ -49,7 +51,7 @@ static uint64_t lap_ns(void)
 
 static unsigned group_of(const struct shape *s, unsigned job)
 {
-    if (job < s->blocked_jobs) {
+    if (job < s->blocked_jobs && !s->has_last_jobs) {
         return s->closed_groups > 0 ? s->groups + 1 + job % s->closed_groups : 0;
     }
     return s->groups > 0 ? 1 + job % s->groups : 0;
@@ -57,7 +59,7 @@ static unsigned group_of(const struct shape *s, unsigned job)
 
 static void fill(const struct shape *s)
 {
-    static char bodies[2 * JSM_DRIVER_ITEMS][24];
+    static char bodies[2 * JSM_DRIVER_ITEMS][32];
     struct cb_policy p = {.pattern = cb_span_str("*")};
     struct cb_buf set = CB_BUF_NULL;
     p.values[CB_POLICY_GROUP] =
@@ -65,12 +67,15 @@ static void fill(const struct shape *s)
     p.values[CB_POLICY_ORDERED] = (struct cb_policy_value){.is_set = s->is_ordered, .n = 1};
     p.values[CB_POLICY_GROUP_BACKOFF] =
         (struct cb_policy_value){.is_set = s->closed_groups > 0, .n = DAY_S};
+    p.values[CB_POLICY_GROUP_LAST] =
+        (struct cb_policy_value){.is_set = s->has_last_jobs, .n = 1, .text = cb_span_str("l")};
     cb_policy_encode(&set, &p);
     jsm_driver_set_policies(&driver, cb_buf_span(&set));
     cb_buf_fini(&set);
     for (unsigned i = 0; i < JOBS + MEASURED; i++) {
         char *body = bodies[i % (2 * JSM_DRIVER_ITEMS)];
-        (void)snprintf(body, sizeof(bodies[0]), "{\"g\":%u}", group_of(s, i));
+        (void)snprintf(body, sizeof(bodies[0]), "{\"g\":%u%s}", group_of(s, i),
+                       s->has_last_jobs && i < s->blocked_jobs ? ",\"l\":true" : "");
         jsm_driver_request(&driver, 0,
                            (struct cb_command){
                                .conn = 1, .op = CB_OP_PUT, .ttr = 3600, .body = cb_span_str(body)});
@@ -81,7 +86,7 @@ static void fill(const struct shape *s)
             &driver, 0,
             (struct cb_command){.conn = 1, .op = CB_OP_RELEASE, .id = id, .delay = DAY_S});
     }
-    if (s->blocked_jobs > 0 && s->closed_groups == 0) {
+    if (s->blocked_jobs > 0 && s->closed_groups == 0 && !s->has_last_jobs) {
         send_op(CB_OP_RESERVE, 0);
         send_op(CB_OP_BURY, 1);
     }

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Measures what tube policies cost, with 64 producers and 64 workers.
 
-    tests/run tests/bench/policies.py [--rounds 5] [--seconds 3] [--tmpfs] [--other BIN [--row NAME]]
+    tests/run tests/bench/policies.py [--rounds 5] [--seconds 3] [--tmpfs] [--batches | --other BIN [--row NAME]]
 
 Each row is a cluster of its own, and the rounds alternate between them. No limit is reached, and every body is
 different because it starts with a timestamp. The ratio in parentheses compares with the first row. --other instead
-compares one row with the same row in another build.
+compares one row with the same row in another build. --batches compares `group-last` with `group` alone, on one
+group of equal JSON bodies.
 """
 
 import contextlib
@@ -29,6 +30,8 @@ POLICIES = {
     "max-wait": ([TUBE], ["max-wait=1m"]),
     "every key": ([TUBE], EVERY_KEY),
 }
+BATCHES = {"group": ([TUBE], ["group=json:batch"]),
+           "group-last": ([TUBE], ["group=json:batch", "group-last=json:last"])}
 COLUMNS = ["jobs/s", "put p99 ms", "delete p99 ms", "CPU us"]
 
 
@@ -36,7 +39,8 @@ def measure(options, c):
     with c.client() as client:
         before = client.stats()
         figures = rounds.load(options, c.listen, *rounds.cycle(64), "--tube", TUBE,
-                              "--server", ",".join(map(str, c.pids().values())))
+                              "--server", ",".join(map(str, c.pids().values())),
+                              program="group_load" if options.batches else None)
         after = client.stats()
     equal(*(after[key] - before[key] for key in ("total-jobs", "cmd-put")), "new jobs, if no put was a duplicate")
     return {**rounds.columns(figures), "CPU us": generator.cpu_us(figures, "delete")}
@@ -46,10 +50,11 @@ def main():
     p = rounds.parser(__doc__)
     p.add_argument("--other", type=pathlib.Path, help="the folder of another build's programs")
     p.add_argument("--row", choices=POLICIES, default="no policy", help="the row that --other compares")
+    p.add_argument("--batches", action="store_true", help="compare group-last with group")
     options = rounds.parse(p)
     with contextlib.ExitStack() as stack:
         clusters = {}
-        rows = {name: (options.bin, *policy) for name, policy in POLICIES.items()}
+        rows = {name: (options.bin, *policy) for name, policy in (BATCHES if options.batches else POLICIES).items()}
         if options.other:
             rows = {f"other build, {options.row}": (options.other.resolve(), *POLICIES[options.row]),
                     options.row: rows[options.row]}
