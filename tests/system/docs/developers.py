@@ -8,6 +8,7 @@
 # runs: docs/applications/limits.md
 # runs: docs/applications/groups.md#let-tenants-take-turns:1,2 #limit-each-tenants-rate #honor-retry-after:1,3
 # runs: docs/applications/groups.md#pause-one-tenant #keep-the-order-for-each-account #find-a-blocked-group
+# runs: docs/applications/batches.md
 # runs: docs/applications/schedules.md
 # runs: docs/applications/jobs.md
 # runs: docs/applications/moving.md
@@ -180,6 +181,18 @@ def groups(options):
         r.has_policy("reindex", "unique=json:id", "group=json:id", "group-concurrency=1")
 
 
+def batches(options):
+    with reader(options) as r:
+        r.follow("batches.md#put-a-batch")
+        r.follow("batches.md#cancel-a-batch")
+        check_excerpt("batches.md#let-a-job-put-the-batch", 1, "batch.py")
+        r.follow("batches.md#let-a-job-put-the-batch", 2)
+        r.follow("batches.md#let-a-job-put-the-batch", 3)
+        until("the last job", 60, lambda: "has finished" in r.cluster.log("foreground"))
+        equal(re.findall(r"importing row \d|\S+ has finished", r.cluster.log("foreground")),
+              [*(f"importing row {row}" for row in range(3)), "import-42 has finished"], "the worker's output")
+
+
 def jobs_and_schedules(options):
     with reader(options) as r:
         r.follow("jobs.md#see-what-is-waiting")
@@ -289,5 +302,5 @@ def symfony(options):
 
 if __name__ == "__main__":
     shell.isolate()
-    testing.main([workers_and_testing, history, without_systemd, retries, duplicates_and_limits, groups,
+    testing.main([workers_and_testing, history, without_systemd, retries, duplicates_and_limits, groups, batches,
                   jobs_and_schedules, moving, moving_to_another_tube, laravel, symfony, manual.check_all_run])
