@@ -25,21 +25,7 @@ struct sim_check {
     size_t n_terms;
     uint64_t last_term;
     struct vote votes[SIM_NODES_MAX + 1];
-    struct {
-        struct vote seen, stored;
-    } before[SIM_NODES_MAX + 1]; /* the last of those votes */
 };
-
-/* A node may take back a vote for itself that it has stored since its start, unless it has sent a
- * Raft message in that term. */
-static bool is_withdrawal(const struct sim *s, raft_id voter, struct vote next)
-{
-    const struct vote last = s->check->votes[voter];
-    const struct vote stored = s->check->before[voter].stored;
-    const struct sim_node *n = &s->nodes[voter];
-    return last.candidate == voter && n->voted_term == last.term && n->sent_term < last.term &&
-           next.term == stored.term && next.candidate == stored.candidate;
-}
 
 static void on_vote(void *ctx, raft_id voter, raft_term term, raft_id candidate)
 {
@@ -49,11 +35,9 @@ static void on_vote(void *ctx, raft_id voter, raft_term term, raft_id candidate)
     if (sim_resets_were_made(s)) {
         return;
     }
-    if (is_withdrawal(s, voter, (struct vote){term, candidate})) {
-        sim_excuse(s, SIM_EXCUSE_withdrawn_candidacy);
-        s->check->votes[voter] = s->check->before[voter].seen;
-        s->nodes[voter].voted_term = 0;
-        return;
+    raft_term stored = s->nodes[voter].fake->disk.term;
+    if (term < stored) {
+        sim_fail(s, "vote", "node %llu stores term %llu after term %llu", voter, term, stored);
     }
     if (candidate == 0) {
         /* A new term, nobody yet; or what was on disk of this term is no more, and a crash now
@@ -71,10 +55,6 @@ static void on_vote(void *ctx, raft_id voter, raft_term term, raft_id candidate)
         sim_faults_voted(s, voter, candidate);
         sim_faults_halfway(&s->nodes[voter]);
     }
-    const struct fake_disk *disk = &s->nodes[voter].fake->disk;
-    s->check->before[voter].seen = s->check->votes[voter];
-    s->check->before[voter].stored = (struct vote){disk->term, disk->vote};
-    s->nodes[voter].voted_term = term;
     *seen = term;
     *whom = candidate;
 }
@@ -140,20 +120,10 @@ static void say_sent(struct sim *s, uint64_t from, const struct raft_message *m)
     }
 }
 
-/* Returns 0 for our own messages, and for pre-votes, which can name a future term. */
-static uint64_t term_of(const struct raft_message *m)
-{
-    bool is_pre_vote = (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote) ||
-                       (m->type == RAFT_REQUEST_VOTE_RESULT && m->request_vote_result.pre_vote);
-    /* The term is at the same offset in all messages. */
-    return is_pre_vote || m->type > RAFT_TIMEOUT_NOW ? 0 : m->append_entries.term;
-}
-
 static void on_send(void *ctx, raft_id from, const struct raft_message *m)
 {
     struct sim *s = ctx;
     sim_note(s, from * 64 + m->server_id, m->type);
-    s->nodes[from].sent_term = cb_max(s->nodes[from].sent_term, term_of(m));
     if (m->type == RAFT_INSTALL_SNAPSHOT) {
         sim_faults_state_sent(s);
     } else if (m->type == RAFT_TIMEOUT_NOW) {
@@ -312,7 +282,6 @@ void sim_check_node(struct sim_node *n)
     }
     if (v->role == REPLICA_LEADER) {
         s->counters.elections++;
-        n->voted_term = 0; /* it has used its vote, even if it is alone and sends nothing */
         s->counters.elections_while_deferring += replica_has_deferred(n->replica);
         sim_trace(s, "n%u leads term %" PRIu64, (unsigned)n->id, v->term);
         note_leader(s, v->term, n->id);

@@ -160,7 +160,7 @@ static void take_vote(struct fake_node *n, struct cb_span bytes)
     raft_term term = cb_load_le(bytes.ptr + 16, 8);
     raft_id vote = cb_load_le(bytes.ptr + 24, 8);
     bool is_new = term != n->disk.term || vote != n->disk.vote;
-    if (w->on_vote != NULL && is_new && (n->disk.vote != 0 || vote != 0)) {
+    if (w->on_vote != NULL && is_new) {
         w->on_vote(w->on_vote_ctx, n->id, term, vote);
     }
     n->disk.term = term;

@@ -14,16 +14,6 @@ static struct cluster c;
 static struct cb_rng rng;
 static struct member *leader, *one, *other;
 
-/* By id: when the member last led, or replied to a leader. */
-static uint64_t led_ms[HARNESS_SLOTS + 1];
-
-/* The last resort of ADR 38, which a transfer of leadership never needs. */
-static bool may_ask_early(raft_id from, const struct raft_request_vote *request)
-{
-    return !request->disrupt_leader &&
-           fake_now_ms(c.world) >= led_ms[from] + 2 * (uint64_t)CB_DISK_STALLED_MS;
-}
-
 /* A message can wait for a second write, which stores a later term. */
 static void check_vote_is_stored(const struct fake_disk *disk, uint64_t term, raft_id candidate)
 {
@@ -35,22 +25,16 @@ static void check_is_stored(void *ctx, raft_id from, const struct raft_message *
 {
     (void)ctx;
     const struct fake_disk *disk = &c.m[from - 1].node->disk;
-    if (m->type == RAFT_REQUEST_VOTE && !m->request_vote.pre_vote &&
-        !may_ask_early(from, &m->request_vote)) {
+    if (m->type == RAFT_REQUEST_VOTE && m->request_vote.disrupt_leader) {
         check_vote_is_stored(disk, m->request_vote.term, from);
     } else if (m->type == RAFT_APPEND_ENTRIES) {
         assert_int_equal(disk->term, m->append_entries.term);
         assert_int_equal(disk->vote, from);
-        led_ms[from] = fake_now_ms(c.world);
     } else if (m->type == RAFT_REQUEST_VOTE_RESULT && !m->request_vote_result.pre_vote &&
                m->request_vote_result.vote_granted) {
         check_vote_is_stored(disk, m->request_vote_result.term, m->server_id);
     } else if (m->type == RAFT_APPEND_ENTRIES_RESULT) {
         assert_true(disk->term >= m->append_entries_result.term);
-        /* A candidate also replies to a leader that it does not follow. */
-        if (m->append_entries_result.rejected == 0) {
-            led_ms[from] = fake_now_ms(c.world);
-        }
     }
 }
 
@@ -182,102 +166,42 @@ static void five_slow_members_keep_their_first_leader(void **state)
     }
 }
 
-/* Makes `other` grant each pre-vote, as if it had just lost the leader. */
-static void grant_pre_votes(void *ctx, raft_id from, const struct raft_message *m)
-{
-    check_is_stored(ctx, from, m);
-    if (m->type == RAFT_REQUEST_VOTE && m->request_vote.pre_vote) {
-        replica_link_ended(other->r, leader->node->id);
-    }
-}
-
 static bool is_one_a_candidate(struct cluster *cluster)
 {
     (void)cluster;
     return one->view.role == REPLICA_CANDIDATE;
 }
 
-/* `one` wins a pre-vote although the leader is alive, and needs 2.5 s to store its vote. */
-static void stand_beside_the_leader(bool knows_leader)
-{
-    start(1);
-    leader->node->cut_to[one->node->id] = true;
-    if (!knows_leader) {
-        member_crash(one);
-        assert_int_equal(member_boot(one), REPLICA_STARTED);
-    }
-    one->node->disk_ms = 2500;
-    fake_world_on_send(c.world, grant_pre_votes, nullptr);
-    cluster_run_until(&c, 2000, is_one_a_candidate);
-    fake_world_run(c.world, 300);
-    fake_world_on_send(c.world, check_is_stored, nullptr);
-    leader->node->cut_to[one->node->id] = false;
-}
-
-static void a_candidate_deposes_a_leader_that_had_fallen_silent(void **state)
-{
-    (void)state;
-    stand_beside_the_leader(true);
-    assert_false(keeps_a_leader_for(3000));
-    cluster_fini(&c);
-}
-
-static void a_candidate_withdraws_for_a_new_leader(void **state)
-{
-    (void)state;
-    stand_beside_the_leader(false);
-    assert_int_equal(one->view.term, leader->view.term);
-    assert_true(keeps_a_leader_for(10000));
-    assert_int_equal(member_counters(one).candidacies_withdrawn, 1);
-    member_crash(one);
-    assert_int_equal(member_boot(one), REPLICA_STARTED);
-    assert_true(keeps_a_leader_for(10000));
-    member_crash(other);
-    cluster_write(&c, leader, 1);
-    cluster_fini(&c);
-}
-
-static void a_candidate_stays_if_that_leader_is_lost_again(void **state)
-{
-    (void)state;
-    stand_beside_the_leader(false);
-    fake_world_run(c.world, 1000);
-    member_crash(leader);
-    cluster_run_until(&c, 1500, has_new_leader);
-    cluster_fini(&c);
-}
-
-/* Each transfer makes `one` write for 2.5 s, but has a leader afterwards. */
-static void successful_elections_do_not_make_a_member_ask_early(void **state)
+static void a_voter_writes_while_the_candidate_does_which_counts_no_vote_before(void **state)
 {
     (void)state;
     start(1);
+    uint64_t term = leader->view.term;
     one->node->disk_ms = 2500;
-    for (int i = 0; i < 4; i++) {
-        struct member *from = i % 2 == 0 ? leader : other;
-        fake_node_enter(from->node);
-        assert_true(replica_transfer(from->r, (from == leader ? other : leader)->node->id));
-        fake_node_leave(from->node);
-        fake_world_run(c.world, 10000);
-    }
     member_crash(leader);
+    replica_link_ended(other->r, leader->node->id);
     fake_node_enter(one->node);
     replica_member_gone(one->r, leader->node->id);
     fake_node_leave(one->node);
-    replica_link_ended(other->r, leader->node->id);
-    cluster_run_until(&c, 5000, has_new_leader);
-    assert_int_equal(one->view.role, REPLICA_LEADER);
-    assert_int_equal(member_counters(one).votes_asked_early, 0);
+    cluster_run_until(&c, 1000, is_one_a_candidate);
+    fake_world_run(c.world, 300);
+    assert_int_equal(other->node->disk.term, term + 1);
+    assert_int_equal(other->node->disk.vote, one->node->id);
+    assert_int_equal(one->node->disk.term, term);
+    assert_int_equal(one->view.role, REPLICA_CANDIDATE);
     cluster_fini(&c);
 }
 
-static void a_candidate_whose_disk_hangs_costs_the_others_no_write(void **state)
+static void a_successor_whose_disk_hangs_does_not_depose_the_leader(void **state)
 {
     (void)state;
-    stand_beside_the_leader(false);
+    start(1);
     one->node->files.is_stalled = true;
+    fake_node_enter(leader->node);
+    assert_true(replica_transfer(leader->r, one->node->id));
+    fake_node_leave(leader->node);
+    cluster_run_until(&c, 1000, is_one_a_candidate);
     assert_true(keeps_a_leader_for(10000));
-    assert_int_equal(other->node->disk.term, one->node->disk.term);
     cluster_fini(&c);
 }
 
@@ -357,7 +281,7 @@ static void five_stalled_members_elect_a_leader(void **state)
         total_ms += settle_within(60000);
         cluster_fini(&c);
     }
-    assert_in_range(total_ms / RUNS, 0, 25000);
+    assert_in_range(total_ms / RUNS, 0, 20000);
 }
 
 static void five_slow_members_settle_after_a_crash_during_the_election(void **state)
@@ -419,11 +343,8 @@ int main(void)
         cmocka_unit_test(slow_disks_elect_a_leader_and_keep_it),
         cmocka_unit_test(three_slow_members_elect_a_leader),
         cmocka_unit_test(five_slow_members_keep_their_first_leader),
-        cmocka_unit_test(a_candidate_withdraws_for_a_new_leader),
-        cmocka_unit_test(a_candidate_deposes_a_leader_that_had_fallen_silent),
-        cmocka_unit_test(successful_elections_do_not_make_a_member_ask_early),
-        cmocka_unit_test(a_candidate_stays_if_that_leader_is_lost_again),
-        cmocka_unit_test(a_candidate_whose_disk_hangs_costs_the_others_no_write),
+        cmocka_unit_test(a_voter_writes_while_the_candidate_does_which_counts_no_vote_before),
+        cmocka_unit_test(a_successor_whose_disk_hangs_does_not_depose_the_leader),
         cmocka_unit_test(a_hung_voter_and_a_cut_link_cost_only_one_more_election),
         cmocka_unit_test(a_repeated_election_does_not_wait_for_a_hung_voter),
         cmocka_unit_test(rivals_do_not_split_the_votes_in_every_term),
