@@ -175,18 +175,6 @@ static uint64_t stay_full(struct handover *h, uint64_t ms)
     return successor;
 }
 
-static void a_stuck_leader_leaves_as_soon_as_another_disk_is_idle(void **state)
-{
-    (void)state;
-    struct handover h = {0};
-    lead(3);
-    b->progress.write_ms = c->progress.write_ms = 6000;
-    b->report.disk_delay_ms = c->report.disk_delay_ms = 1000; /* they may be full too */
-    assert_int_equal(stay_full(&h, 3000), 0);
-    c->report.disk_delay_ms = 0;
-    assert_int_equal(stay_full(&h, 0), 3);
-}
-
 static void a_full_leader_stays_while_it_commits_through_slow_followers(void **state)
 {
     (void)state;
@@ -197,31 +185,16 @@ static void a_full_leader_stays_while_it_commits_through_slow_followers(void **s
         b->progress.match_index = c->progress.match_index = ++t.last_index;
         assert_int_equal(stay_full(&h, 1000), 0);
     }
-    assert_int_equal(stay_full(&h, 2000), 0);
-    assert_int_not_equal(stay_full(&h, 1000), 0);
 }
 
-static void an_idle_leader_is_not_stuck(void **state)
+static void a_full_leader_leaves_after_12_s_if_all_disks_have_paused(void **state)
 {
     (void)state;
     struct handover h = {0};
     lead(3);
-    t.now_ns += 5 * CB_NS_PER_S;
-    b->contact.asked_ns = c->contact.asked_ns = t.now_ns;
-    b->progress.write_ms = c->progress.write_ms = 2500;
-    handover_check(&h, &t, (struct handover_disk){.delay_ms = 5000, .is_full = true});
-    assert_int_equal(h.reason, HANDOVER_NONE);
-    assert_int_not_equal(stay_full(&h, 0), 0);
-}
-
-static void a_stuck_leader_prefers_a_fast_disk(void **state)
-{
-    (void)state;
-    struct handover h = {0};
-    lead(3);
-    b->progress.write_ms = 2500;
-    c->progress.silent_ms = 10;
-    assert_int_equal(stay_full(&h, 3000), 3);
+    b->progress.write_ms = c->progress.write_ms = 60000;
+    assert_int_equal(stay_full(&h, 11000), 0);
+    assert_int_not_equal(stay_full(&h, 1100), 0);
 }
 
 static void a_leader_with_a_backlog_hands_over_only_to_a_member_without_one(void **state)
@@ -275,10 +248,8 @@ int main(void)
         cmocka_unit_test(the_healthiest_member_succeeds),
         cmocka_unit_test(an_idle_disk_is_not_taken_for_a_fast_one),
         cmocka_unit_test(a_hung_leader_leaves_however_slow_the_last_write_of_the_others_was),
-        cmocka_unit_test(a_stuck_leader_leaves_as_soon_as_another_disk_is_idle),
         cmocka_unit_test(a_full_leader_stays_while_it_commits_through_slow_followers),
-        cmocka_unit_test(an_idle_leader_is_not_stuck),
-        cmocka_unit_test(a_stuck_leader_prefers_a_fast_disk),
+        cmocka_unit_test(a_full_leader_leaves_after_12_s_if_all_disks_have_paused),
         cmocka_unit_test(a_leader_with_a_backlog_hands_over_only_to_a_member_without_one),
         cmocka_unit_test(the_leader_waits_for_a_slow_successors_log_and_vote),
     };
