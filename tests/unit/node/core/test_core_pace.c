@@ -124,7 +124,7 @@ static void the_overdraft_has_a_limit(void **state)
     assert_false(r->events.may_ack(r->events.data, &ack));
 }
 
-static void a_delay_sets_a_timer_and_is_reported_as_busy(void **state)
+static void a_delay_sets_a_timer_and_is_reported(void **state)
 {
     struct core_rig *r = *state;
     struct replica_ack ack = {.is_awaited = true, .weight = 1000000};
@@ -136,18 +136,30 @@ static void a_delay_sets_a_timer_and_is_reported_as_busy(void **state)
     assert_false(r->events.may_ack(r->events.data, &light));
     r->replica.deferred_bytes = 0;
     core_before_sleep(r->core);
-    assert_false(r->replica.is_busy);
+    assert_int_equal(r->replica.load, REPLICA_KEEPS_UP);
     core_rig_advance(r, 100 * MS);
     assert_true(r->events.may_ack(r->events.data, &light));
     r->replica.deferred_bytes = 1;
     assert_false(r->events.may_ack(r->events.data, &ack));
     assert_int_equal(r->timers[CORE_TIMER_PACE], r->mono_ns + REPLICA_ACK_DELAY_MAX_MS * MS);
     core_before_sleep(r->core);
-    assert_true(r->replica.is_busy);
+    assert_int_equal(r->replica.load, REPLICA_DELAYS_ENTRIES);
     r->replica.deferred_bytes = 0;
     core_rig_advance(r, 2 * CB_NS_PER_S);
     core_before_sleep(r->core);
-    assert_false(r->replica.is_busy);
+    assert_int_equal(r->replica.load, REPLICA_KEEPS_UP);
+}
+
+static void followers_that_only_delay_entries_leave_capacity_for_background_work(void **state)
+{
+    struct core_rig *r = *state;
+    core_rig_role(r, REPLICA_LEADER);
+    uint64_t capacity = core_pace_background_capacity(r->core);
+    assert_true(capacity > 0);
+    r->replica.quorum_load = REPLICA_DELAYS_ENTRIES;
+    assert_int_equal(core_pace_background_capacity(r->core), capacity);
+    r->replica.quorum_load = REPLICA_SATURATED;
+    assert_int_equal(core_pace_background_capacity(r->core), 0);
 }
 
 static void an_extension_halves_each_minute(void **state)
@@ -222,12 +234,12 @@ static void a_leader_names_the_follower_that_sets_the_pace(void **state)
     run(r, 3000);
     assert_int_equal(core_slow_database(r->core), 0);
     assert_int_equal(core_pace_ttr_extension_ms(r->core), 0);
-    r->replica.is_quorum_busy = true;
+    r->replica.quorum_load = REPLICA_DELAYS_ENTRIES;
     run(r, 200);
     assert_in_range(core_pace_ttr_extension_ms(r->core), 2 * 1000, 2 * 3200);
     assert_int_equal(core_slow_database(r->core), 3);
     assert_true(core_rig_reports(r, "n3"));
-    r->replica.is_quorum_busy = false;
+    r->replica.quorum_load = REPLICA_KEEPS_UP;
     run(r, 6000);
     assert_int_equal(core_slow_database(r->core), 0);
     r->replica.is_over_limit = true;
@@ -262,7 +274,8 @@ int main(void)
         cmocka_unit_test(nothing_is_delayed_unless_leaders_extend_ttrs),
         TEST(only_stored_jobs_count_and_only_behind_a_commit),
         TEST(the_overdraft_has_a_limit),
-        TEST(a_delay_sets_a_timer_and_is_reported_as_busy),
+        TEST(a_delay_sets_a_timer_and_is_reported),
+        TEST(followers_that_only_delay_entries_leave_capacity_for_background_work),
         cmocka_unit_test(an_extension_halves_each_minute),
         TEST(only_a_touch_of_a_short_ttr_is_reported),
         TEST(the_leaders_report_of_short_touches_ends_the_delays),
