@@ -1,6 +1,5 @@
 /* The pure rules by which a follower delays its acknowledgements, so that the cluster runs at the
- * pace of its database, and by which the leader extends TTRs meanwhile (ADR 40). core_pace.c also
- * has the rest of the core's pacing.
+ * pace of its database (ADR 40). core_pace.c also has the rest of the core's pacing.
  *
  * Owns:     nothing.
  * Threads:  any.
@@ -24,15 +23,5 @@ struct pace_follower {
 /* Returns when the follower may send the acknowledgement, or PACE_NEVER. Its weight is the number
  * of stored jobs that it changes. */
 uint64_t pace_ack_ns(const struct pace_follower *f, const struct replica_ack *ack, uint64_t now_ns);
-
-/* An extension of TTRs, which fades. */
-struct pace_extension {
-    uint32_t ms;
-    uint64_t since_ns;
-};
-
-/* Records that TTRs must end at least this much later. */
-void pace_extend(struct pace_extension *e, uint64_t ms, uint64_t now_ns);
-uint32_t pace_extension_ms(const struct pace_extension *e, uint64_t now_ns);
 
 #endif

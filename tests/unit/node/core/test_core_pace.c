@@ -162,20 +162,6 @@ static void followers_that_only_delay_entries_leave_capacity_for_background_work
     assert_int_equal(core_pace_background_capacity(r->core), 0);
 }
 
-static void an_extension_halves_each_minute(void **state)
-{
-    (void)state;
-    struct pace_extension e = {0};
-    pace_extend(&e, 4000, NOW);
-    pace_extend(&e, 1000, NOW + 20000 * MS);
-    assert_int_equal(pace_extension_ms(&e, NOW + 30000 * MS), 3000);
-    assert_int_equal(pace_extension_ms(&e, NOW + 120000 * MS), 1000);
-    assert_int_equal(pace_extension_ms(&e, NOW + 360000 * MS), 0);
-    assert_int_equal(pace_extension_ms(&e, UINT64_MAX), 0);
-    pace_extend(&e, 1500, NOW + 120000 * MS);
-    assert_int_equal(pace_extension_ms(&e, NOW + 180000 * MS), 750);
-}
-
 static void request(struct core_rig *r, struct cb_command command)
 {
     command.conn = 1;
@@ -247,6 +233,28 @@ static void a_leader_names_the_follower_that_sets_the_pace(void **state)
     assert_int_equal(core_slow_database(r->core), RIG_SELF);
 }
 
+static void an_extension_of_ttrs_ends_with_the_slowness(void **state)
+{
+    struct core_rig *r = *state;
+    core_rig_role(r, REPLICA_LEADER);
+    r->replica.is_over_limit = true;
+    run(r, 15000);
+    uint32_t extension_ms = core_pace_ttr_extension_ms(r->core);
+    assert_in_range(extension_ms, 2 * 14000, 2 * 15000);
+    r->replica.is_over_limit = false;
+    run(r, 4900);
+    assert_int_equal(core_pace_ttr_extension_ms(r->core), extension_ms);
+    run(r, 100);
+    assert_int_equal(core_pace_ttr_extension_ms(r->core), 0);
+
+    /* A new term forgets the command that has waited so long. */
+    core_rig_role(r, REPLICA_FOLLOWER);
+    core_rig_role(r, REPLICA_LEADER);
+    r->replica.is_over_limit = true;
+    run(r, 1000);
+    assert_in_range(core_pace_ttr_extension_ms(r->core), 1, 2 * 1000);
+}
+
 static void a_handover_waits_for_a_busy_successor(void **state)
 {
     struct core_rig *r = *state;
@@ -276,10 +284,10 @@ int main(void)
         TEST(the_overdraft_has_a_limit),
         TEST(a_delay_sets_a_timer_and_is_reported),
         TEST(followers_that_only_delay_entries_leave_capacity_for_background_work),
-        cmocka_unit_test(an_extension_halves_each_minute),
         TEST(only_a_touch_of_a_short_ttr_is_reported),
         TEST(the_leaders_report_of_short_touches_ends_the_delays),
         TEST(a_leader_names_the_follower_that_sets_the_pace),
+        TEST(an_extension_of_ttrs_ends_with_the_slowness),
         TEST(a_handover_waits_for_a_busy_successor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
