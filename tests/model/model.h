@@ -181,7 +181,7 @@ struct model_conn {
     bool ended;     /* it is gone, but what it held is still reserved */
     uint64_t order; /* of opening */
     uint64_t wait_request, wait_end, arrival;
-    bool ends_soon; /* the wait ends with DEADLINE_SOON, because a command has overtaken it */
+    bool ends_soon; /* the wait ends with DEADLINE_SOON, because of an overtake or extension */
 };
 
 struct model_session {

@@ -37,9 +37,12 @@ static void reserve(struct model *m, struct model_conn *c, uint64_t request, uin
     bool queues = meets_overdue || model_must_queue(m, c);
     wait_end = c->half_closed ? m->now : wait_end;
     c->worker = true;
+    uint64_t ttr_end = model_n_held(m, c) > 0 ? model_margin(m, c) + CB_NS_PER_S : JSM_NEVER;
+    bool is_extended = m->level >= JSM_LEVEL_KEPT_MOVES && !queues && wait_end > m->now &&
+                       ttr_end <= m->now && m->now < ttr_end + m->extension_ns;
     if (best != NULL && !queues) {
         model_reserve_job(m, c, best, request);
-    } else if (model_margin(m, c) <= m->now && !queues) {
+    } else if (model_margin(m, c) <= m->now && !queues && !is_extended) {
         model_answer_plain(m, c, request, JSM_DEADLINE_SOON);
     } else if (wait_end <= m->now && !queues) {
         model_answer_plain(m, c, request, JSM_TIMED_OUT);
@@ -47,8 +50,9 @@ static void reserve(struct model *m, struct model_conn *c, uint64_t request, uin
         c->waiting = true;
         c->arrival = ++m->last_order;
         c->wait_request = request;
-        c->wait_end = wait_end;
-        c->ends_soon = false;
+        c->wait_end =
+            is_extended ? cb_min(ttr_end + m->extension_ns, m->now + CB_NS_PER_S) : wait_end;
+        c->ends_soon = is_extended;
         m->n_waiting++;
         for (uint32_t i = 0; queues && i < c->n_watched; i++) {
             model_note(c->watched[i], m);

@@ -192,7 +192,10 @@ static void check_conn(struct check *c, struct totals *all, const struct jsm_con
     check_timer(c, &conn->timer);
     check_bulk_requeue(c, all, conn->bulk_requeue);
     if (conn->held.len > 0 && jsm_bulk_requeue_of(conn) == NULL && !conn->session->is_suspended) {
-        CHECK(c, conn->timer.at_ns <= jsm_job_of(cb_heap_top(&conn->held))->deadline_ns);
+        /* A reserve that arrived while the TTR was extended ends first. */
+        bool ends_wait = conn->wait.active && conn->timer.at_ns <= c->m->now_ns + JSM_MARGIN_NS;
+        CHECK(c,
+              ends_wait || conn->timer.at_ns <= jsm_job_of(cb_heap_top(&conn->held))->deadline_ns);
     }
     all->n_held += conn->held.len;
     all->n_waiting += conn->wait.active;

@@ -351,12 +351,16 @@ void jsm_conn_update_timer(struct jsm_conn *c)
     struct jsm_timer best = {.at_ns = JSM_NEVER};
     struct jsm_job *soonest =
         jsm_bulk_requeue_of(c) != NULL ? NULL : jsm_job_of(cb_heap_top(&c->held));
-    if (soonest != NULL && !c->session->is_suspended) {
-        consider(&best, soonest->deadline_ns, JSM_DUE_TTR, soonest->id);
-    }
     /* A detached session gets no jobs, so ending its wait would wrongly imply that none is
      * ready. */
     bool may_end = c->wait.active && !c->session->is_detached;
+    if (soonest != NULL && may_end && !c->wait.has_deadline &&
+        c->wait.deadline_ns > soonest->deadline_ns) {
+        soonest = nullptr; /* the reserve arrived while the TTR was extended, and ends first */
+    }
+    if (soonest != NULL && !c->session->is_suspended) {
+        consider(&best, soonest->deadline_ns, JSM_DUE_TTR, soonest->id);
+    }
     if (soonest != NULL && may_end) {
         uint64_t d = soonest->deadline_ns;
         consider(&best, d > JSM_MARGIN_NS ? d - JSM_MARGIN_NS : 0, JSM_DUE_MARGIN, c->wait.arrival);

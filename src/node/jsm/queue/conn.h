@@ -28,7 +28,8 @@ struct jsm_wait {
     bool has_deadline;
     uint64_t request;
     uint64_t arrival; /* earlier arrivals are served first */
-    /* Without `has_deadline` it is 0, or the time of DEADLINE_SOON (jsm_wait_overtake). */
+    /* Without `has_deadline` it is 0, or the time of DEADLINE_SOON: after jsm_wait_overtake, or
+     * for a reserve that arrived while a TTR was extended. */
     uint64_t deadline_ns;
 };
 

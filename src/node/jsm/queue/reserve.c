@@ -301,6 +301,18 @@ static void start_waiting(struct jsm_conn *c, uint64_t request, bool has_timeout
     jsm_conn_update_timer(c);
 }
 
+/* Returns until when the entry extends a TTR of the connection that has run out, or 0. */
+static uint64_t extended_until_ns(const struct jsm_conn *c)
+{
+    struct jsm *m = c->session->machine;
+    const struct jsm_job *j = jsm_job_of(cb_heap_top(&c->held));
+    if (j == nullptr || j->deadline_ns > m->now_ns) {
+        return 0;
+    }
+    uint64_t end_ns = jsm_time_add(j->deadline_ns, m->ttr_extension_ms * CB_NS_PER_MS);
+    return end_ns > m->now_ns && jsm_has(m, JSM_RULE_WAIT_WHILE_EXTENDED) ? end_ns : 0;
+}
+
 void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_t seconds)
 {
     struct jsm *m = c->session->machine;
@@ -311,6 +323,7 @@ void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_
         has_timeout = true;
         seconds = 0;
     }
+    bool is_poll = has_timeout && seconds == 0;
     bool must_queue = jsm_must_queue(c);
     struct jsm_job *j = must_queue ? NULL : jsm_best_job(c);
     /* Any number of unusable jobs may come before a good one, so even a poll then waits in line. */
@@ -324,9 +337,15 @@ void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_
         }
     } else if (j != NULL) {
         jsm_grant(j, JSM_BY_RESERVE, c, request);
+    } else if (extended_until_ns(c) != 0 && !is_poll) {
+        /* An immediate reply would make the worker loop. But the wait must end, because the delete
+         * of that job may be queued behind this reserve. */
+        start_waiting(c, request, false, 0);
+        c->wait.deadline_ns = cb_min(extended_until_ns(c), jsm_time_add(m->now_ns, JSM_MARGIN_NS));
+        jsm_conn_update_timer(c);
     } else if (jsm_is_deadline_soon(c, m->now_ns)) {
         jsm_reply(c, request, JSM_DEADLINE_SOON);
-    } else if (has_timeout && seconds == 0) {
+    } else if (is_poll) {
         jsm_reply(c, request, JSM_TIMED_OUT);
     } else {
         start_waiting(c, request, has_timeout, seconds);

@@ -579,6 +579,9 @@ struct jsm_entry seeded_log_next(struct seeded_log *l, const struct jsm *m, uint
         add_leader_item(l);
     } else if (l->last_level >= JSM_LEVEL_MOVE && percent(l, 15)) {
         add(l, (struct jsm_item){.kind = JSM_ITEM_EXTEND_TTRS, .number = below(l, 4000)});
+    } else if (l->last_level >= JSM_LEVEL_KEPT_MOVES && l->n_entries % 100 >= 60) {
+        /* Only a lasting extension lets reserves meet TTRs that have run out. */
+        add(l, (struct jsm_item){.kind = JSM_ITEM_EXTEND_TTRS, .number = 60000});
     }
     add_raise(l);
     follow_sessions(l);

@@ -192,6 +192,33 @@ static void a_read_is_answered_during_an_extension(void **state)
     assert_int_equal(ready("running"), 1);
 }
 
+static uint64_t waiting(void)
+{
+    struct jsm_tube_view view;
+    assert_true(jsm_read_tube(d.machine, cb_span_str("default"), &view));
+    return view.waiting;
+}
+
+static void a_worker_with_an_extended_ttr_waits_for_a_second_in_each_reserve(void **state)
+{
+    (void)state;
+    reserve_with_extension(2500);
+    run((struct cb_command){.op = CB_OP_RESERVE});
+    assert_int_equal(waiting(), 0); /* the TTR's own last second is as in beanstalkd */
+    pass(1100);
+    unsigned reserves = 0;
+    unsigned ms = 0;
+    for (; ready("running") == 0; ms++) {
+        if (waiting() == 0) {
+            run((struct cb_command){.op = CB_OP_RESERVE});
+            reserves++;
+        }
+        pass(1);
+    }
+    assert_int_equal(reserves, 3);
+    assert_in_range(ms, 2390, 2410);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -204,6 +231,7 @@ int main(void)
         TEST(expiry_and_large_calls_wait_for_capacity),
         TEST(an_extended_ttr_ends_later_and_needs_no_entry_before),
         TEST(a_read_is_answered_during_an_extension),
+        TEST(a_worker_with_an_extended_ttr_waits_for_a_second_in_each_reserve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
