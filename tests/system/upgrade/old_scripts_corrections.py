@@ -13,6 +13,7 @@ CORRECTIONS: list[tuple[str, str, str]] = [
     (r"^options$", r"^(install --[ft]|(kick|bury|clear|redrive) --s|redrive --o|doctor --t)$", "`--s`, `--o`, `--t`"),
     (r"^options$", r"^(member (list|add|move) --f|(member (list|move|remove)|transfer-leader) --no)",
      "`--force` and `--no-wait`"),
+    (r"", r"^lacks .*\.replica_(candidacies_withdrawn|votes_asked_early)\b", "`replica_candidacies_withdrawn`"),
 ]
 
 
