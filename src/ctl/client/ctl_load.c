@@ -145,6 +145,29 @@ bool ctl_load_jobs(struct ctl_leader *l,
     return ok;
 }
 
+/* A pause of no time changes nothing else. */
+bool ctl_load_skip(struct ctl_leader *l,
+                   uint64_t source,
+                   uint64_t first,
+                   const struct archive_job *jobs,
+                   uint32_t n)
+{
+    CB_ASSERT(n > 0 && n <= CB_OPERATIONS_MAX);
+    struct cb_command *commands = cb_calloc(n, sizeof(*commands));
+    struct cb_reply *replies = cb_calloc(n, sizeof(*replies));
+    for (uint32_t i = 0; i < n; i++) {
+        commands[i] = (struct cb_command){
+            .op = CB_OP_LOAD_PAUSE, .token = source, .position = first + i, .tube = jobs[i].tube};
+    }
+    bool ok = ctl_admin_apply(l, commands, n, replies);
+    for (uint32_t i = 0; ok && i < n; i++) {
+        ok = is_loaded(l, &replies[i]);
+    }
+    cb_free(replies);
+    cb_free(commands);
+    return ok;
+}
+
 bool ctl_load_pause(struct ctl_leader *l,
                     uint64_t source,
                     uint64_t position,

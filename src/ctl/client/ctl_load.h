@@ -51,6 +51,12 @@ CB_MUST_USE bool ctl_load_jobs(struct ctl_leader *l,
                                struct cb_span note,
                                uint64_t *ids,
                                uint32_t *n_loaded);
+/* Takes the positions of these jobs from `first` on, and loads none of them. */
+[[nodiscard]] bool ctl_load_skip(struct ctl_leader *l,
+                                 uint64_t source,
+                                 uint64_t first,
+                                 const struct archive_job *jobs,
+                                 uint32_t n);
 /* Pauses a tube unless it is paused for longer already. The tube need not exist yet. */
 CB_MUST_USE bool ctl_load_pause(struct ctl_leader *l,
                                 uint64_t source,

@@ -62,6 +62,28 @@ def in_any_order(options):
         equal(take_jobs(client), [1, 2, 3, 4, 5, 8, 9], "the jobs after an interruption")
 
 
+def after_a_clear_no_dead_letter_is_doubled(options):
+    """`clear mail` leaves the dead letters. The restore must load only those that have gone since the backup."""
+    with Cluster(options, "same", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        tool("policy", "set", "mail", "max-attempts=1", "dead-letter=failed")
+        client.use("mail")
+        jobs = [client.put(b"%d" % n) for n in range(6)]
+        for job in jobs[1:]:
+            client.release(client.reserve_job(job)[0])
+        client.bury(client.reserve_job(jobs[1])[0])
+        tool("backup", "same.backup")
+        tool("clear", "mail", "--yes")
+        client.delete(jobs[3])
+        tool("pause", "failed", "1h")
+        result = tool.json("restore", "same.backup", "--tube=mail", "--id-map=map")
+        equal(result["still_present"], 4, "the skipped jobs")
+        equal(len((c.dir / "map").read_text().splitlines()), 2, "the jobs with new ids")
+        equal(client.stats_tube("failed")["pause"], 3600, "the pause of the dead-letter tube")
+        tool("restore", "same.backup", "--tube=failed")
+        equal(take_jobs(client), list(range(6)), "the jobs")
+
+
 def into_a_directory(options):
     file = write_backup(options)
     with Cluster(options, "seeded", nodes=1, start=False) as c:
@@ -97,4 +119,5 @@ def with_the_tool_of_an_earlier_release(options):
 
 
 if __name__ == "__main__":
-    testing.main([in_any_order, into_a_directory, with_the_tool_of_an_earlier_release])
+    testing.main([in_any_order, after_a_clear_no_dead_letter_is_doubled, into_a_directory,
+                  with_the_tool_of_an_earlier_release])

@@ -41,6 +41,7 @@ static void print_json(const struct backup_run *r)
     }
     if (r->cli->command->effect == CLI_CHANGES) {
         json_object_set_new(result, "already_loaded", json_integer((json_int_t)r->already_loaded));
+        json_object_set_new(result, "still_present", json_integer((json_int_t)r->still_present));
         json_object_set_new(result, "renumbered", json_integer((json_int_t)r->renumbered));
         json_object_set_new(result, "partial",
                             json_boolean(r->binlog != NULL && binlog_is_partial(r->binlog)));

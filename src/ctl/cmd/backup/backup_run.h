@@ -39,6 +39,7 @@ struct backup_run {
     struct cb_buf caps; /* the same: the list of the selected caps */
     /* Of a load: how many of the tally's jobs an earlier run loaded, and how many have new ids. */
     uint64_t already_loaded, renumbered;
+    uint64_t still_present;       /* dead letters that were skipped, as in load_present.h */
     uint64_t job_size_max;        /* the highest of the source cluster's proxies; 0 if unknown */
     uint64_t policies, schedules; /* the numbers that the command saved, found or restored */
     struct cb_buf *error;

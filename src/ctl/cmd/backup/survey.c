@@ -185,6 +185,13 @@ bool survey_is_selected(const struct survey_subset *t,
             survey_is_listed(t->origin, tubes));
 }
 
+bool survey_is_selected_by_origin(const struct survey_subset *t,
+                                  struct cb_span ns,
+                                  const struct cb_option_list *tubes)
+{
+    return tubes->len > 0 && survey_is_selected(t, ns, tubes) && !survey_is_listed(t->tube, tubes);
+}
+
 const struct survey_subset *
 survey_oldest(const struct survey *s, struct cb_span ns, const struct cb_option_list *tubes)
 {

@@ -58,6 +58,10 @@ bool survey_is_listed(const char *tube, const struct cb_option_list *tubes);
 bool survey_is_selected(const struct survey_subset *t,
                         struct cb_span ns,
                         const struct cb_option_list *tubes);
+/* Returns whether it is selected only because its origin is in `tubes`. */
+bool survey_is_selected_by_origin(const struct survey_subset *t,
+                                  struct cb_span ns,
+                                  const struct cb_option_list *tubes);
 /* Returns the selected subset that has the oldest job, or NULL. */
 const struct survey_subset *
 survey_oldest(const struct survey *s, struct cb_span ns, const struct cb_option_list *tubes);
