@@ -83,7 +83,8 @@ bool finished_list(struct cli *cli,
     /* An empty list would say that no job has finished. */
     if (ok && l->query.tube[0] != '\0' && coverage->kept_ms == 0 && coverage->is_recording) {
         cb_buf_printf(&cli->error,
-                      "%s has no history; to start one, run: coolbeans policy set '%s' keep=24h%s",
+                      "%s has no history; to start one, run: coolbeans policy set '%s' keep=24h%s. "
+                      "A job that came from a tube with a history is listed there",
                       l->query.tube, l->query.tube, ctl_text_target_flags());
         ok = false;
     }
