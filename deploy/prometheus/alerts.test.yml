@@ -21,7 +21,7 @@ tests:
       - { series: 'coolbeans_memory_limit_bytes{job="c",instance="n1"}', values: '100x100' }
       - { series: 'coolbeans_certificate_expiry_timestamp_seconds{job="c",instance="p1"}', values: '2678400x100' }
       - { series: 'coolbeans_proxy_attached{job="c",instance="p1"}', values: '1x100' }
-      - { series: 'coolbeans_proxy_commands_total{job="c",instance="p1",command="put",answer="OUT_OF_MEMORY"}', values: '0x100' }
+      - { series: 'coolbeans_proxy_puts_refused_total{job="c",instance="p1"}', values: '0x100' }
     promql_expr_test:
       - { expr: ALERTS, eval_time: 40m, exp_samples: [] }
   - name: the jobs fill their share of the memory
@@ -63,7 +63,7 @@ tests:
       - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x200' }
       - { series: 'coolbeans_disk_free_bytes{job="c",instance="n1"}', values: '300x200' }
       - { series: 'coolbeans_disk_reserve_bytes{job="c",instance="n1"}', values: '256x200' }
-      - { series: 'coolbeans_puts_refused{job="c",instance="n1"}', values: '1x200' }
+      - { series: 'coolbeans_puts_blocked{job="c",instance="n1"}', values: '1x200' }
       - { series: 'coolbeans_clients_refused{job="c",instance="n1"}', values: '1x200' }
       - { series: 'coolbeans_limit_reached_total{job="c",instance="n1",limit="watches"}', values: '0+1x200' }
       - { series: 'coolbeans_limit_reached_total{job="c",instance="n2",limit="watches"}', values: '0+1x200' }
@@ -71,7 +71,7 @@ tests:
       - { series: 'coolbeans_commit_index{job="c",instance="n1"}', values: '50000x200' }
       - { series: 'coolbeans_applied_index{job="c",instance="n1"}', values: '50000x200' }
       - { series: 'coolbeans_applied_index{job="c",instance="n2"}', values: '100x200' }
-      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mail",state="buried"}', values: '3x200' }
+      - { series: 'coolbeans_tube_own_jobs_failed{job="c",instance="n1",tube="mail"}', values: '3x200' }
       - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mail",state="ready"}', values: '500x200' }
       - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="mail"}', values: '0x200' }
     promql_expr_test:
@@ -97,7 +97,7 @@ tests:
       - { series: 'coolbeans_memory_limit_bytes{job="c",instance="n1"}', values: '100x100' }
       - { series: 'coolbeans_certificate_expiry_timestamp_seconds{job="c",instance="p1"}', values: '2505600x100' }
       - { series: 'coolbeans_proxy_attached{job="c",instance="p1"}', values: '0x100' }
-      - { series: 'coolbeans_proxy_commands_total{job="c",instance="p1",command="put",answer="OUT_OF_MEMORY"}', values: '0+1x100' }
+      - { series: 'coolbeans_proxy_puts_refused_total{job="c",instance="p1"}', values: '0+1x100' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 40m
@@ -219,7 +219,7 @@ tests:
       - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
       - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
       - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n2",tube="mail"}', values: '9000x60' }
-      - { series: 'coolbeans_tube_jobs{job="c",instance="n2",tube="mail",state="buried"}', values: '1x60' }
+      - { series: 'coolbeans_tube_own_jobs_failed{job="c",instance="n2",tube="mail"}', values: '1x60' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 30m
@@ -243,7 +243,7 @@ tests:
     input_series:
       - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
       - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
-      - { series: 'coolbeans_other_tubes_jobs{job="c",instance="n1",state="buried"}', values: '1x60' }
+      - { series: 'coolbeans_other_tubes_own_jobs_failed{job="c",instance="n1"}', values: '1x60' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 11m
@@ -339,17 +339,17 @@ tests:
       - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
       - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="pay",reason="concurrency"}', values: '1x60' }
       - { series: 'coolbeans_tube_trouble{job="c",instance="n1",tube="pay",symptom="stalled"}', values: '_x3 1x40 stale' }
-      - { series: 'coolbeans_tube_stuck{job="c",instance="n1",tube="pay"}', values: '_x33 1x10 stale' }
-      - { series: 'coolbeans_tube_stuck{job="c",instance="n2",tube="stale"}', values: '1x60' }
-      - { series: 'coolbeans_other_tubes_stuck{job="c",instance="n1"}', values: '0x56 3x3' }
+      - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="pay",reason="stopped"}', values: '_x33 1x10 stale' }
+      - { series: 'coolbeans_tube_warning{job="c",instance="n2",tube="stale",reason="stopped"}', values: '1x60' }
+      - { series: 'coolbeans_other_tubes_warnings{job="c",instance="n1",reason="stopped"}', values: '0x56 3x3' }
     alert_rule_test:
       - { eval_time: 16m, alertname: CoolbeansTubeStuck }
       - eval_time: 17m
         alertname: CoolbeansTubeStuck
         exp_alerts:
-          - exp_labels: { severity: warning, job: c, tube: pay }
+          - exp_labels: { severity: warning, job: c, tube: pay, reason: stopped }
             exp_annotations:
-              summary: "pay is full or looping, or its work has stopped"
+              summary: "pay has work, but has finished no job for 15 minutes"
               description: &stuck "'coolbeans doctor --tubes' shows the cause and the next step."
               runbook: operations/troubleshooting.md#jobs-wait
       - { eval_time: 20m, alertname: CoolbeansJobsExpiring }
@@ -357,9 +357,9 @@ tests:
       - eval_time: 29m
         alertname: CoolbeansTubeStuck
         exp_alerts:
-          - exp_labels: { severity: warning, job: c }
+          - exp_labels: { severity: warning, job: c, reason: stopped }
             exp_annotations:
-              summary: "One of the smaller tubes is full or looping, or its work has stopped"
+              summary: "One of the smaller tubes has work, but has finished no job for 15 minutes"
               description: *stuck
               runbook: operations/troubleshooting.md#jobs-wait
 
@@ -367,8 +367,6 @@ tests:
     interval: 1m
     input_series:
       - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x20' }
-      - { series: 'coolbeans_tube_stuck{job="c",instance="n1",tube="pay"}', values: '1x20' }
-      - { series: 'coolbeans_tube_stuck{job="c",instance="n1",tube="mail"}', values: '1x20' }
       - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="pay",reason="full"}', values: '1x20' }
       - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="pay",reason="looping"}', values: '1x20' }
       - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="pay",reason="stopped"}', values: '1x20' }
@@ -428,7 +426,6 @@ tests:
       - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mail",state="buried"}', values: '0x60' }
       - { series: 'coolbeans_tube_own_jobs_failed{job="c",instance="n1",tube="mail"}', values: '509x60' }
       - { series: 'coolbeans_tube_warning{job="c",instance="n1",tube="urgent",reason="late"}', values: '1x60' }
-      - { series: 'coolbeans_tube_stuck{job="c",instance="n1",tube="urgent"}', values: '1x60' }
     promql_expr_test:
       - expr: count by (alertname, tube) (ALERTS{alertstate="firing"})
         eval_time: 40m
