@@ -5,6 +5,7 @@ A command without a reply may or may not have happened: no check takes either fo
 
 import collections
 import dataclasses
+import itertools
 
 from cbtest.history import FOREVER
 
@@ -108,6 +109,10 @@ class Hold:
     end: float    # its own delete, release or bury
     limit: float  # the lease, or when the connection was last known to live
 
+    @property
+    def until(self):
+        return min(self.end, self.limit)
+
 
 def _holds(history):
     """{id: [Hold]} by time."""
@@ -132,11 +137,14 @@ def _holds(history):
 
 
 def held_twice(history):
-    """P5, P6: a reservation does not come while another connection certainly holds the job."""
+    """P5, P6: a reservation does not come while another connection certainly holds the job.
+
+    A client can read its reply after the proxy has closed the connection, and after the next holder has read its own.
+    The order of the replies thus proves nothing. Two holds conflict only if neither can have been the first."""
     for job, holds in _holds(history).items():
-        for one, other in zip(holds, holds[1:]):
-            if other.since < min(one.end, one.limit) and one.conn != other.conn:
-                yield (f"held twice: job {job} by {one.conn} until {min(one.end, one.limit):.3f} "
+        for one, other in itertools.combinations(holds, 2):
+            if one.conn != other.conn and other.since < one.until and one.since < other.until:
+                yield (f"held twice: job {job} by {one.conn} until {one.until:.3f} "
                        f"and by {other.conn} from {other.since:.3f}")
 
 

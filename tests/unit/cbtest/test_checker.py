@@ -46,6 +46,19 @@ def held_again(h):
     h.add(Event("delete", 2, 1.1, 1.2, "ok", id=2))
 
 
+def read_late(asked):
+    """A connection that asked for a job at that time is closed, and reads its reply while another one holds the job."""
+    def plant(h):
+        h.add(Event("reserve", 4, asked, 0.55, "ok", id=1, token="a", ttr=60))
+        h.lost[4] = asked
+    return plant
+
+
+def behind_a_late_reply(h):
+    read_late(0.35)(h)
+    h.add(Event("reserve", 5, 0.56, 0.57, "ok", id=1, token="a", ttr=60))
+
+
 PLANTED = [
     ("an illegal reply", change(3, result="illegal reply: 'OK'"), "illegal"),
     ("a lost job", change(3, result="none"), "lost: job 1"),
@@ -58,6 +71,8 @@ PLANTED = [
     ("an id given twice", change(1, id=1), "reused: id 1"),
     ("an id that goes back", change(0, id=5), "order: put at 0.200 got id 2"),
     ("a job held by two", change(6, end=0.95), "held twice: job 2"),
+    ("a held job, given to a connection that is then lost", read_late(0.52), "held twice: job 1"),
+    ("a job held by two, with a late reply between them", behind_a_late_reply, "held twice: job 1 by 2"),
     ("a holder without rights", change(3, result="none"), "authority: delete of job 1"),
 ]
 
@@ -67,6 +82,7 @@ ALLOWED = [
     ("a put without a reply that did not happen", add("put", 1, 2.0, token="c")),
     ("a reserve that ended by its time", add("reserve", 1, 2.0, 3.0, "none")),
     ("a job of a lost connection, given again", lambda h: (change(6, end=0.95)(h), h.lost.update({2: 0.92}))),
+    ("a lost connection's reply, read after the next holder's", read_late(0.35)),
     ("a job whose ttr has run out", lambda h: (change(4, ttr=0.1)(h), change(6, end=0.95)(h))),
     ("a job that a connection got twice", held_again),
     ("puts at the same time, answered the other way round", lambda h: (change(0, id=2, end=0.25)(h),
