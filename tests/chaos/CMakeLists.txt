@@ -20,11 +20,6 @@ if(FUSE3_FOUND)
   target_link_libraries(lossfs PRIVATE PkgConfig::FUSE3)
 endif()
 
-add_library(chaos_tmpfile SHARED tmpfile.c)
-set_target_properties(chaos_tmpfile PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos)
-target_compile_options(chaos_tmpfile PRIVATE -U_FORTIFY_SOURCE) # it would define open itself
-target_link_libraries(chaos_tmpfile PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
-
 # It needs root. The seed is fixed, so that a failure comes from the change. Only the hunt's runs take a fresh one.
 function(cb_chaos name label timeout)
   if(NOT name MATCHES "_long$")
@@ -40,7 +35,7 @@ function(cb_chaos_mutant name)
 endfunction()
 
 cb_add_test(chaos_lossfs chaos 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_lossfs.py
-  ${CMAKE_BINARY_DIR}/chaos/lossfs $<TARGET_FILE:chaos_tmpfile>)
+  ${CMAKE_BINARY_DIR}/chaos/lossfs)
 cb_add_test(chaos_relay chaos 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_relay.py
   --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 set_tests_properties(chaos_lossfs chaos_relay PROPERTIES RUN_SERIAL ON)

@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 """lossfs forgets what was not synced, and nothing else.
 
-It has no unnamed files. A library makes them of named ones, for the nodes of releases up to 0.6.0.
-
-usage: test_lossfs.py LOSSFS LIBRARY
+usage: test_lossfs.py LOSSFS
 """
 
 import mmap
@@ -122,21 +120,6 @@ def a_hard_link_outlives_the_first_name(m):
     assert m.read("h") == b"kept"
 
 
-MAKE_UNNAMED = """
-import os, sys
-fd = os.open(sys.argv[1], os.O_TMPFILE | os.O_WRONLY, 0o600)
-os.write(fd, b"hidden")
-os.link(f"/proc/self/fd/{fd}", sys.argv[1] + "/f", src_dir_fd=0, follow_symlinks=True)  # by linkat, as their log does
-"""
-
-
-def unnamed_files_come_with_the_library(m):
-    make = [sys.executable, "-c", MAKE_UNNAMED, str(m.place)]
-    assert subprocess.run(make, stderr=subprocess.DEVNULL, check=False).returncode != 0, "lossfs has them itself"
-    subprocess.run(make, env={**os.environ, "LD_PRELOAD": sys.argv[2]}, check=True)
-    assert m.read("f") == b"hidden" and not list(m.place.glob("tmp-*"))
-
-
 def main():
     if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "true"], check=False).returncode != 0 \
             or not all(os.path.exists(path) for path in ("/dev/fuse", "/dev/loop-control")):
@@ -147,7 +130,7 @@ def main():
         try:
             for test in (synced_stays_unsynced_goes, a_synced_write_is_on_disk,
                          a_torn_write_keeps_whole_sectors, a_power_failure_is_seen_at_any_moment, truncate_and_rename_hold,
-                         a_hard_link_outlives_the_first_name, unnamed_files_come_with_the_library):
+                         a_hard_link_outlives_the_first_name):
                 test(mount)
                 print(f"ok {test.__name__}", flush=True)
         finally:

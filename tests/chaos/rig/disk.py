@@ -44,16 +44,15 @@ class Disk(small_disks.Disk):
         with self.speed.open("r+b") as f:  # the node has it mapped
             f.write(bytes(map(max, zip(*self.slowdowns.values()))))
 
-    # ---- loss ----
-
     def libraries(self):
-        """To be preloaded by who runs on it: lossfs has no unnamed files."""
-        paths = {"loss": self.rig.options.tools / "libchaos_tmpfile.so",
-                 "slow": self.rig.bin.parent / "tests/slow_disk.so"}
-        needed = [path for kind, path in paths.items() if kind in self.kinds]
-        for path in needed:
-            check(path.exists(), f"{path} is not built")
-        return [str(path) for path in needed]
+        """Returns the libraries that a program on this disk must preload."""
+        if "slow" not in self.kinds:
+            return []
+        path = self.rig.bin.parent / "tests/slow_disk.so"
+        check(path.exists(), f"{path} is not built")
+        return [str(path)]
+
+    # ---- loss ----
 
     def mount_lossfs(self):
         self.lossfs = self.rig.cluster.spawn(f"{self.name}.lossfs", self.rig.options.tools / "lossfs",
