@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The cluster and the backup that each release has written open complete; see stored/releases/README.md."""
 
+import random
 import time
 
 from cbtest import stored_releases, testing
@@ -8,7 +9,7 @@ from cbtest.beanstalk import Refused
 from cbtest.clocks import fake_clock
 from cbtest.cluster import Cluster
 from cbtest.stored_releases import FOLDER, MAX, is_from
-from cbtest.testing import check, equal, say
+from cbtest.testing import check, equal, say, until
 
 # The programs run on 1 February 2027, before a stored schedule is due or the history drops a job.
 OPENED_AT = 1801440000
@@ -133,16 +134,63 @@ def each_cluster_opens(options):
             check_behavior(c, version)
 
 
+def kill_during_the_first_start(c, rng):
+    """Before, within or soon after the conversion of the logs or the rise of the feature level."""
+    def log_files():
+        return {path for name in c.names for path in (c.dir / name / "raft").iterdir()}
+
+    def has_risen():
+        return any(c.lines(name, "cluster.level") or (c.status(name) or {}).get("serving") for name in c.names)
+
+    stored = log_files()
+    c.start(*c.names)
+    moments = [lambda: True, lambda: log_files() != stored or has_risen(), has_risen]
+    until("the moment of the kill", 30, rng.choice(moments), every=0.001)
+    time.sleep(rng.choice([0, rng.uniform(0, 0.05)]))
+    c.kill(*c.names)
+
+
+def each_cluster_opens_after_a_kill_without_a_member(options):
+    rng = random.Random(options.seed)
+    for version in versions(".tar.xz"):
+        c = stored_cluster(options, version)
+        dead = rng.choice(c.names)
+        say(f"the cluster of {version}, without {dead}")
+        c.starts = False
+        with c:
+            c.names.remove(dead)
+            kill_during_the_first_start(c, rng)
+            c.start_all()
+            check_contents(c, version)
+
+
+def check_restore(options, backup, version):
+    with cluster(options, 1) as c:
+        c.tool("restore", backup, c.via_nodes)
+        check_contents(c, version)
+        check_behavior(c, version)
+        with c.client() as client:
+            check(client.put(b"next") > max(stored_releases.jobs(version)), "an id is used again")
+
+
 def each_backup_is_restored(options):
     for version in versions(".backup"):
         say(f"the backup of {version}")
-        with cluster(options, 1) as c:
-            c.tool("restore", FOLDER / f"{version}.backup", c.via_nodes)
+        check_restore(options, FOLDER / f"{version}.backup", version)
+
+
+def one_directory_of_each_opens_alone(options):
+    for version in versions(".tar.xz"):
+        say(f"one directory of {version}")
+        c = stored_cluster(options, version)
+        c.tool("backup", "backup", "--data-dir", c.dir / "n1")
+        c.tool("recover", "--data-dir", c.dir / "n1", "--yes")
+        c.names = ["n1"]
+        with c:
             check_contents(c, version)
-            check_behavior(c, version)
-            with c.client() as client:
-                check(client.put(b"next") > max(stored_releases.jobs(version)), "an id is used again")
+            check_restore(options, c.dir / "backup", version)
 
 
 if __name__ == "__main__":
-    testing.main([each_cluster_opens, each_backup_is_restored])
+    testing.main([each_cluster_opens, each_backup_is_restored, each_cluster_opens_after_a_kill_without_a_member,
+                  one_directory_of_each_opens_alone])

@@ -177,16 +177,18 @@ def one_node_of_it_is_recovered(options):
 
 
 def kill_at_its_first_start(c, name, rng):
-    """At any moment, more often than not just when it has made a file or removes others."""
+    """At any moment, more often than not just when it has made a file or removes others. A node converts its log only
+    beside a majority, so another one starts and is killed with it."""
     stored = files(c, name)
-    c.start(name)
+    other = rng.choice([each for each in c.names if each != name])
+    c.start(name, other)
     moments = [lambda: True, lambda: files(c, name) - stored]
     if "metadata1" in stored:
         moments.append(lambda: stored - files(c, name))
     moment = rng.choice(moments)
     until("the moment", 20, moment, every=0)
     time.sleep(rng.choice([0, rng.uniform(0, 0.02)]))
-    c.kill(name)
+    c.kill(name, other)
     return len(files(c, name) - stored), len(stored - files(c, name))
 
 
