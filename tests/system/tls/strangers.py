@@ -21,7 +21,7 @@ GROWTH_MAX = 2 << 20
 METHODS = {"/grpc.health.v1.Health/Check": "proxy", "/coolbeans.v1.Queue/Session": "proxy",
            "/coolbeans.v1.Jobs/ListTubes": "operator",
            **{f"/coolbeans.v1.Cluster/{m}": "operator" for m in ("Status", "Identify", "Change")},
-           **{f"/coolbeans.v1.Cluster/{m}": "node" for m in ("Exchange", "Clock", "Digests", "State")}}
+           **{f"/coolbeans.v1.Cluster/{m}": "node" for m in ("Exchange", "State")}}
 PORTS = ["grpc", "raft", "http"]
 UNEXPECTED_MESSAGE = b"\x15\x03\x03\x00\x02\x02\x0a"  # a TLS alert, so that the client can report the cause
 ROLES = ["proxy", "operator", "node"]
