@@ -57,12 +57,3 @@ foreach(path IN ITEMS README.md ${paths})
     endif()
   endif()
 endforeach()
-
-# Messages and alert rules of 0.6.0 and earlier cite these pages by their former names. A copy keeps its sections' links working too.
-set(former INSTALL KUBERNETES MIGRATION OPERATIONS PERFORMANCE RECOVERY SECURITY SERVE TROUBLESHOOTING)
-set(current operations/install operations/kubernetes operations/migration operations/routine reference/performance
-  operations/recovery operations/tls operations/serve operations/troubleshooting)
-foreach(name page IN ZIP_LISTS former current)
-  file(INSTALL ${CB_SOURCE_DIR}/docs/${page}.md DESTINATION ${CB_DOCS_TARGET} RENAME ${name}.md MESSAGE_NEVER)
-  rewrite_links(docs/${page}.md ${name}.md $ENV{DESTDIR}${CB_DOCS_TARGET}/${name}.md)
-endforeach()

@@ -45,8 +45,7 @@ def on_post_build(config: Any) -> None:
     site = pathlib.Path(config["site_dir"])
     index = json.loads((site / "search/search_index.json").read_text())
     # The decision records would outrank the guides. The page that lists their titles stays in the index.
-    # Pages in upper case are copies under former names.
-    index["docs"] = [entry for entry in index["docs"] if not re.match(r"internals/adr/\d|[A-Z]", entry["location"])]
+    index["docs"] = [entry for entry in index["docs"] if not re.match(r"internals/adr/\d", entry["location"])]
     # The theme searches a page's short title in the navigation, but not its first heading, which is the next entry.
     for page, heading in zip(index["docs"], index["docs"][1:]):
         if "#" not in page["location"] and heading["title"] != page["title"]:
