@@ -188,6 +188,19 @@ def shrinking_while_no_member_replies(net):
         check(text in pods[replicas].log("check"), pods[replicas].log("check"))
 
 
+def only_a_cluster_that_is_too_old_is_refused(net):
+    """The tool is a stub. upgrade/too_old.py checks the exit status of the real one."""
+    (container,) = hook_job("tls.source=insecure")["spec"]["template"]["spec"]["containers"]
+    stub = net.dir / "coolbeans"
+    stub.write_text('#!/bin/sh\n[ "$1" != upgrade-plan ] || { echo "the reason" >&2; exit "$STATUS"; }\n')
+    stub.chmod(0o755)
+    for status in 0, 1, 3, 5:
+        done = subprocess.run(container["command"], env={"PATH": f"{net.dir}:/usr/bin:/bin", "STATUS": str(status)},
+                              capture_output=True, text=True, check=False, timeout=60)
+        equal((done.returncode, "the reason" in done.stdout), (1, True) if status == 5 else (0, False),
+              f"the hook's result after the exit status {status}")
+
+
 def a_certificate_that_the_check_cannot_use(net):
     """One node stands in for the cluster."""
     def secret(bundle):
@@ -234,4 +247,5 @@ def a_certificate_that_the_check_cannot_use(net):
 
 chart.need("helm")
 lab.main([bad_values, who_may_connect, durations, every_option_can_be_set, versions, bootstrap,
-          a_changed_job_has_a_new_name, shrinking_while_no_member_replies, a_certificate_that_the_check_cannot_use])
+          a_changed_job_has_a_new_name, shrinking_while_no_member_replies, only_a_cluster_that_is_too_old_is_refused,
+          a_certificate_that_the_check_cannot_use])

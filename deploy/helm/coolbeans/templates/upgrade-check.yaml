@@ -1,6 +1,7 @@
 {{- $name := include "coolbeans.name" . }}
 {{- $spec := include "coolbeans.upgradeCheck" . }}
-# Fails an upgrade or a rollback that would delete the pod of a member, or restart one that the quorum needs.
+# Fails an upgrade or a rollback that would delete the pod of a member, or restart one that the quorum needs, or
+# whose image is too new for the cluster.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -50,6 +51,12 @@ spec:
                 echo "No member replies, so nothing was checked. The change continues, because it may be the repair."
                 echo "Without quorum the update replaces only the last pod. Delete the other node pods afterwards."
                 exit 0
+              fi
+              plan=$(coolbeans upgrade-plan --timeout 5s 2>&1)
+              if [ $? = 5 ]; then
+                echo "$plan"
+                echo "To stop all members: kubectl scale -n {{ .Release.Namespace }} statefulset/{{ $name }} --replicas=0"
+                exit 1
               fi
               extra=$(echo "$members" | grep -o '^{{ $name }}-[{{ .Values.replicas }}-9] ' | sort -r)
               if [ -n "$extra" ]; then
