@@ -23,3 +23,4 @@ set_tests_properties(package_image_quick PROPERTIES ENVIRONMENT "${CB_TEST_ENVIR
 
 cb_add_test(beanstalkd_defaults unit 60 ${here}/defaults.sh)
 cb_add_test(package_old_default unit 60 ${here}/old_default.sh)
+cb_add_test(package_old_release unit 60 ${here}/old_release.sh)

@@ -21,14 +21,15 @@ case $* in
 esac
 END
 printf '#!/bin/sh\n' | tee "$WORK/bin/deb-systemd-invoke" >"$WORK/bin/deb-systemd-helper"
+printf '#!/bin/sh\nexit 1\n' >"$WORK/bin/setpriv" # the process 7 is not this test's
 chmod 755 "$WORK"/bin/*
 PATH=$WORK/bin:$PATH
 
 # script NAME ARGUMENT...
 script()
 {
-    sh -c "$(sed -E "s#([ =])/(etc|run|var|usr/share)/#\1$TOP/\2/#g; s#\"\\\$HELPERS/keep-all-addresses\"#& $TOP#" \
-        "$DEBIAN/coolbeans-proxy.$1")" "$@"
+    sh -c "$(sed "/^#RUNNING#/r $DEBIAN/shared/running.sh" "$DEBIAN/coolbeans-proxy.$1" |
+        sed -E "s#([ =])/(etc|run|var|usr/share)/#\1$TOP/\2/#g; s#\"\\\$HELPERS/keep-all-addresses\"#& $TOP#")" "$@"
 }
 
 # host CONF [FLAGS]: an installation of an old release. CONF has printf's escapes.

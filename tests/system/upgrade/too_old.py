@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
-"""Below the lowest feature level, the tool reads and backs up a cluster, but changes no job and plans no upgrade."""
+"""Below the lowest feature level, the tool reads and backs up a cluster, but changes no job and plans no upgrade.
+The proxy's package does not restart the proxy."""
 
-from cbtest import releases, stored_releases, testing
+import subprocess
+
+from cbtest import ROOT, releases, stored_releases, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
@@ -9,9 +12,10 @@ STORED = "0.8.0"
 TOO_OLD = 5  # the exit status of upgrade-plan
 
 
-def probe(client):
-    """Returns a reply that shows the feature level without a certificate. No job has the id 0."""
-    return client.ask("coolbeans-move 0 - 0", r"\w+")[0]
+def would_restart(c):
+    """Returns the verdict of the probe on which the proxy's package restarts a proxy of the last release."""
+    probe = ROOT / "deploy/debian/helpers/probe-cluster"
+    return subprocess.run([probe, str(c.process["p1"].pid)], check=False).returncode == 0
 
 
 @releases.needs(releases.LAST)
@@ -24,7 +28,7 @@ def a_member_that_is_down_keeps_the_old_level(options):
         tool = c.tool.using(c.via_nodes)
         with c.client() as client:
             ready = client.stats_tube("ready")["current-jobs-ready"]
-            equal(probe(client), "INTERNAL_ERROR", "the proxy's reply")
+            check(not would_restart(c), "the package would restart the proxy")
             equal(len(tool.json("jobs", "ready", "--limit=0")["jobs"]), ready, "the listed jobs")
             equal(tool.json("backup", "backup")["jobs"], len(stored_releases.jobs(STORED)), "the jobs of the backup")
             tool("status")
@@ -37,7 +41,7 @@ def a_member_that_is_down_keeps_the_old_level(options):
             tool("member", "remove", "n3", "--force")
             until("a plan", 30, lambda: tool("upgrade-plan", code=None).returncode != TOO_OLD)
             equal(tool.json("clear", "ready", "--yes"), {"deleted": ready}, "the deleted jobs")
-            until("the proxy knows the feature level", 30, lambda: probe(client) == "NOT_FOUND")
+            until("the package would restart the proxy", 30, lambda: would_restart(c))
 
 
 if __name__ == "__main__":
