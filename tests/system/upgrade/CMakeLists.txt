@@ -3,6 +3,7 @@ cb_system_test(releases_data e2e TIMEOUT 600 ARGS each_cluster_opens each_backup
 cb_system_test(releases_data_faults long SCRIPT releases_data.py TIMEOUT 600
   ARGS each_cluster_opens_after_a_kill_without_a_member one_directory_of_each_opens_alone)
 cb_system_test(with_policies e2e)
+cb_system_test(with_tls long)
 cb_system_test(too_old e2e)
 cb_system_test(rolling long SCRIPT upgrade.py ALONE)
 cb_system_test(during_kick long TIMEOUT 2400)
