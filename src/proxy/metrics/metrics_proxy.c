@@ -93,8 +93,7 @@ void metrics_proxy(const char *name,
     metrics_gauge_of(out, "coolbeans_proxy_early_delete", "1 if early-delete is on.",
                      engine->deletes_early);
     metrics_counter_of(out, "coolbeans_proxy_error_texts_dropped_total",
-                       "Error texts that were not sent, as below feature level 7.",
-                       engine->errors_dropped);
+                       "Error texts that were not sent.", engine->errors_dropped);
     metrics_gauge_of(out, "coolbeans_proxy_clients", "Open client connections.", engine->clients);
     metrics_counter_of(out, "coolbeans_proxy_clients_accepted_total", "Connections accepted.",
                        server->accepted);

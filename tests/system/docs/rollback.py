@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""The last release is upgraded and rolled back by the manual: half-way, and after the feature level rose."""
-# runs: docs/operations/upgrade.md#upgrade-the-hosts:1,2
+"""The last release is upgraded and rolled back by the manual: half-way, and after the feature level rose.
+It is then upgraded with all hosts stopped."""
+# runs: docs/operations/upgrade.md#upgrade-the-hosts:1,2 #from-a-release-before-090:1,2
 # runs: docs/operations/rollback.md#while-a-member-still-runs-the-old-release #after-all-members-are-upgraded:1,2,3,4
 
 import hosts
@@ -11,6 +12,7 @@ from cbtest.testing import equal
 UPGRADE = "operations/upgrade.md#upgrade-the-hosts"
 HALF_WAY = "operations/rollback.md#while-a-member-still-runs-the-old-release"
 ROLL_BACK = "operations/rollback.md#after-all-members-are-upgraded"
+ALL_STOPPED = "operations/upgrade.md#from-a-release-before-090"
 jobs = {}
 
 
@@ -25,6 +27,11 @@ def check_old_release(*cluster):
 
 def upgrade(host):
     host.follow(UPGRADE, 2, replace={r"\bn1\b": host.member})
+
+
+def wait_for_new_level(host):
+    level = releases.TABLE[releases.LAST].level
+    host.wait_for(f"coolbeans status --json | grep -o '\"level\": *[0-9]*' | grep -vw {level}")
 
 
 def set_up(a, b, c):
@@ -45,8 +52,7 @@ def half_way(a, b, c):
 def after_the_upgrade(a, b, c):
     for host in a, b, c:
         upgrade(host)
-    level = releases.TABLE[releases.LAST].level
-    a.wait_for(f"coolbeans status --json | grep -o '\"level\": *[0-9]*' | grep -vw {level}")  # it has risen
+    wait_for_new_level(a)
     a("coolbeans policy set mail max-attempts=5")
     a.follow(ROLL_BACK, 1)
     for host in a, b, c:
@@ -57,5 +63,15 @@ def after_the_upgrade(a, b, c):
     check_old_release(a, b, c)
 
 
+def with_all_hosts_stopped(a, b, c):
+    for block in 1, 2:
+        for host in a, b, c:
+            host.follow(ALL_STOPPED, block)
+    hosts.wait_healthy(a)
+    wait_for_new_level(a)
+    with a.client() as client:
+        same_jobs(read_jobs(client, jobs), jobs, SETTINGS)
+
+
 if __name__ == "__main__":
-    hosts.main([set_up, half_way, after_the_upgrade])
+    hosts.main([set_up, half_way, after_the_upgrade, with_all_hosts_stopped])
