@@ -98,7 +98,7 @@ build_newer()
 # copy_old_libraries PROGRAM DIR: copies the libraries that an earlier release loads, and that today's packages do not depend on.
 copy_old_libraries()
 {
-    ldd "$1" | awk '$1 ~ /^lib(raft|lmdb)[.]/ { print $3 }' | xargs cp -t "$2"
+    ldd "$1" | awk '$1 ~ /^lib(raft|lmdb)[.]/ { print $3 }' | xargs -r cp -t "$2"
 }
 
 # make MACHINE [without]: with the packages in /srv/packages; without: there never was a beanstalkd.
