@@ -212,8 +212,8 @@ def ignored_flushes(rig):
     return recording, case
 
 
-# Each with a file that it creates, and then renames or deletes.
-AIMS = {compaction: b"db.compact", state_transfer: b"db.new", upgrade_from_0_1: None, upgrade_from_0_4: None,
+# Each with a file that it renames or deletes. The conversion of the log of 0.1.0 deletes libraft's metadata.
+AIMS = {compaction: b"db.compact", state_transfer: b"db.new", upgrade_from_0_1: b"metadata1", upgrade_from_0_4: None,
         restore: None, restore_to_a_directory: b"partial"}
 
 
