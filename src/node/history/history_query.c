@@ -37,33 +37,12 @@ static void confine(struct cb_span ns, struct wire_step *step)
     }
 }
 
-/* Removes the steps between a job's move out of the namespace and its return. `is_outside` applies
- * before its first move. Returns true if the last move that the record has leads outside. */
-static bool hide_steps_outside(struct cb_span ns, struct wire_record *f, bool is_outside)
-{
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < f->n_steps; i++) {
-        const struct wire_step s = f->steps[i];
-        bool was_outside = is_outside;
-        if (cb_step_sets_tube(s.kind, s.text.len > 0)) {
-            is_outside = !cb_namespace_contains(ns, s.text);
-        } else if (cb_step_is_last(s.kind)) {
-            is_outside = false; /* only a job that has ended inside is shown */
-        }
-        f->steps[n] = s;
-        n += !was_outside || !is_outside;
-    }
-    f->n_steps = n;
-    return is_outside;
-}
-
 static void add(struct answer *a, struct history_record *r, bool is_letter)
 {
     struct wire_record *f = &r->fields;
     struct cb_span ns = cb_span_str(a->question->ns);
     bool is_inside = cb_namespace_contains(ns, f->tube);
-    bool has_entered = is_inside && r->kept_in.len > 0 && !cb_namespace_contains(ns, r->kept_in);
-    bool has_left = ns.len > 0 && hide_steps_outside(ns, f, has_entered);
+    bool has_left = ns.len > 0 && history_record_confine(r, ns);
     if (!is_inside && !(is_letter && has_left)) {
         return;
     }

@@ -87,6 +87,43 @@ static void describe_job(struct history_record *r, const struct history_item *e)
     r->share = e->share;
 }
 
+/* Returns true if the job is in the namespace, and the history of a tube outside it. */
+static bool has_entered(const struct history_record *r, struct cb_span ns)
+{
+    return cb_namespace_contains(ns, r->fields.tube) && r->kept_in.len > 0 &&
+           !cb_namespace_contains(ns, r->kept_in);
+}
+
+bool history_record_confine(struct history_record *r, struct cb_span ns)
+{
+    struct wire_record *f = &r->fields;
+    bool is_outside = has_entered(r, ns);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < f->n_steps; i++) {
+        const struct wire_step s = f->steps[i];
+        bool was_outside = is_outside;
+        if (cb_step_sets_tube(s.kind, s.text.len > 0)) {
+            is_outside = !cb_namespace_contains(ns, s.text);
+        } else if (cb_step_is_last(s.kind)) {
+            is_outside = false; /* only a job that has ended inside is shown */
+        }
+        f->steps[n] = s;
+        n += !was_outside || !is_outside;
+    }
+    f->n_steps = n;
+    return is_outside;
+}
+
+/* Only `kept_in` shows that a record began outside its job's namespace. Removes the steps outside
+ * if `next`, which replaces it, would let the team see them. */
+static void prepare_for_history(struct history_record *r, struct cb_span next)
+{
+    struct cb_span ns = cb_namespace_of(r->fields.tube);
+    if (has_entered(r, ns) && (next.len == 0 || cb_namespace_contains(ns, next))) {
+        (void)history_record_confine(r, ns);
+    }
+}
+
 /* Returns true if a redrive or a move brings error texts from outside into a namespace. Without
  * `keep`, the record lacks that step, by which a query would hide them from the team. */
 static bool imports_errors(const struct history_record *r, const struct history_item *e)
@@ -108,6 +145,7 @@ void history_record_apply(struct history_record *r, const struct history_item *e
         history_record_clear(r);
     }
     if (has_job) {
+        prepare_for_history(r, history_item_text(event, HISTORY_KEPT_IN));
         describe_job(r, event);
     }
     add_step(f, event);
@@ -123,6 +161,7 @@ void history_record_strip(struct history_record *r)
 {
     struct wire_record *f = &r->fields;
     uint32_t n = 0;
+    prepare_for_history(r, CB_SPAN_NULL);
     for (uint32_t i = 0; i < f->n_steps && f->position == 0; i++) {
         /* A redrive tells the errors before it from those of later attempts with the same
          * number. */

@@ -17,6 +17,9 @@ struct history_record {
 /* Makes the record empty, without the cost of zeroing its steps. */
 void history_record_clear(struct history_record *r);
 void history_record_apply(struct history_record *r, const struct history_item *event);
+/* Removes the steps that happened outside the namespace. Returns true if the record's last move
+ * leads outside. */
+bool history_record_confine(struct history_record *r, struct cb_span ns);
 /* Removes everything that needs `keep`. */
 void history_record_strip(struct history_record *r);
 

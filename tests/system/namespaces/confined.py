@@ -395,8 +395,26 @@ def tails_leave_room(options):
             equal(tool.json("clear", "mail", "--yes"), {"deleted": 1}, "a change")
 
 
+def a_change_of_keep_reveals_no_earlier_step(options):
+    """The job enters a team's tube without `keep`, so its record stays under the operator's tube."""
+    with Cluster(options, "entered", nodes=1) as c, c.client() as worker:
+        tool = c.tool.using(c.via_nodes)
+        for source, tube, change in ("a", "x", ["shop/x", "keep=1h"]), ("b", "y", ["b", "keep=none"]):
+            tool("policy", "set", source, "keep=1h")
+            worker.use(source)
+            job = worker.put(b"x")
+            fail(worker, job, SECRET, worker.bury)
+            tool("redrive", source, "--failed", "--to", f"shop/{tube}")
+            until("the operator's record", 30, lambda: SECRET in tool.text("show", job))
+            tool("policy", "set", *change, "--yes")
+            fail(worker, job, "the team's own", worker.bury)
+            shown = until("the team's error", 30,
+                          lambda: "team's own" in (text := tool.text("show", job, "--namespace=shop")) and text)
+            check(SECRET not in shown, f"after {change}, the team sees {shown}")
+
+
 if __name__ == "__main__":
     testing.main([nothing_of_the_neighbor, events_of_the_own_namespace,
                   dead_letters_in_one_outside_tube, dead_letters_with_a_history,
                   a_dead_letter_that_a_put_can_update_is_deleted, clear_keeps_a_job_that_became_a_dead_letter_meanwhile,
-                  tails_leave_room])
+                  tails_leave_room, a_change_of_keep_reveals_no_earlier_step])
