@@ -323,8 +323,9 @@ def dead_letters_in_one_outside_tube(options, keep="none"):
                 sees_only_its_letters(tool, url, name, own, foreign)
                 # Without `keep`, nothing records which of a job's error texts came before its move.
                 equal(failed(tool, "--grep", f"error of {name}"), own[keep == "none":], "a search for its own errors")
-                for words in "clear mail --yes", "redrive mail", "kick mail --failed", "bury mail --failed":
+                for words in "clear mail --yes", "redrive mail", "kick mail --failed":
                     equal(set(tool.json(*words.split()).values()), {0}, words)
+                equal(tool.json("bury", "mail", "--failed"), {"buried": 0, "skipped_outside": len(own)}, "a bury")
                 for words in f"delete {foreign[0]}", f"clear {OUTSIDE} --failed --yes", f"redrive {OUTSIDE} --failed":
                     tool(*words.split(), code=1)
                 dashboard.call(url, "POST", "redrive-job", status=502, id=foreign[0])
