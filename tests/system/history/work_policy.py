@@ -40,6 +40,23 @@ def the_policy_decides_if_it_counts_releases(options):
             equal(end_of(c, plain, "old", address=f"{host}:{port}"), ("old", "buried", 3), "the end on beanstalkd")
 
 
+def a_dead_letter_gets_its_own_tries(options):
+    with Cluster(options, "letters", nodes=1) as c, c.client() as client:
+        keep(c, "to-chain", "max-attempts=3", "dead-letter=chain")
+        keep(c, "chain", "max-attempts=2")
+        keep(c, "to-slow", "max-attempts=3", "dead-letter=slow")
+        for tube, wanted in ("chain", 2), ("slow", 3):
+            client.use(f"to-{tube}")
+            job, runs = client.put(b"x", ttr=1), c.dir / f"{tube}.runs"
+            runs.touch()
+            for _ in range(3):
+                client.reserve_job(job)
+                until("the end of the TTR", PATIENCE_S, lambda: client.stats_job(job)["state"] != "reserved")
+            with c.tool.running("work", tube, c.via_proxy, "--", "sh", "-c", f"echo >>'{runs}'; {FAILS}"):
+                until("the bury", PATIENCE_S, lambda: client.stats_job(job)["state"] == "buried")
+            equal(len(runs.read_text()), wanted, f"the runs in {tube}")
+
+
 def a_job_that_kills_worker_and_proxy_is_buried(options):
     """The policy counts no such run. A low max-attempts does not make a proxy's crash bury a job sooner."""
     with Cluster(options, "poison", nodes=1) as c:
@@ -89,5 +106,6 @@ def commands_get_no_variables_of_grpc(options):
 
 
 if __name__ == "__main__":
-    testing.main([the_policy_decides_if_it_counts_releases, a_job_that_kills_worker_and_proxy_is_buried,
-                  an_older_daemon_leaves_three_tries, commands_get_no_variables_of_grpc])
+    testing.main([the_policy_decides_if_it_counts_releases, a_dead_letter_gets_its_own_tries,
+                  a_job_that_kills_worker_and_proxy_is_buried, an_older_daemon_leaves_three_tries,
+                  commands_get_no_variables_of_grpc])

@@ -204,6 +204,7 @@ static struct work_stats read_stats(const struct reply *r)
                                .buries = stat_number(r, "buries"),
                                .kicks = stat_number(r, "kicks"),
                                .max_attempts = stat_number(r, "max-attempts"),
+                               .attempts_before = stat_number(r, "attempts-before"),
                                .is_reserved = strcmp(state, "reserved") == 0,
                                .is_buried = strcmp(state, "buried") == 0};
 }

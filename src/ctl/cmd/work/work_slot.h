@@ -37,7 +37,8 @@ enum work_action {
 /* The reply to stats-job. */
 struct work_stats {
     uint64_t pri, ttr_ns, reserves, releases, timeouts, buries, kicks;
-    uint64_t max_attempts; /* 0: no policy would stop a job that always fails */
+    uint64_t max_attempts;    /* 0: no policy would stop a job that always fails */
+    uint64_t attempts_before; /* of a dead letter, in earlier tubes; they use up no tries */
     bool is_reserved, is_buried;
 };
 
