@@ -12,11 +12,12 @@
 #include "ctl/offline/place.h"
 #include "node/roster/roster.h"
 
-/* The record of a complete load, as in ctl_load.h. */
+/* The record of a load, as in ctl_load.h. */
 struct seed_source {
     uint64_t id; /* 0: none */
     struct cb_span note;
     uint64_t position;
+    bool has_rest; /* as in jsm_seed_source */
 };
 
 /* Its strings outlive the sink. */

@@ -36,9 +36,14 @@ void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version);
 /* Sets a valid list of cb_caps.h. Call it after the policies and schedules, of which a machine with
  * namespaces accepts fewer. */
 void jsm_seed_caps(struct jsm *m, struct cb_span list, const char *version);
-/* Records a source as loaded up to `position`, so that the cluster does not load it again. */
-void jsm_seed_source(
-    struct jsm *m, uint64_t token, struct cb_span note, uint64_t position, const char *version);
+/* Records a source as loaded up to `position`, so that the cluster does not load it again. With
+ * `has_rest`, all ids so far stay reserved for its remaining jobs. */
+void jsm_seed_source(struct jsm *m,
+                     uint64_t token,
+                     struct cb_span note,
+                     uint64_t position,
+                     bool has_rest,
+                     const char *version);
 
 /* The rank of a buried job. */
 uint64_t jsm_seed_rank(const struct jsm *m, uint64_t id);

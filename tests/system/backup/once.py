@@ -119,12 +119,31 @@ def only_used_ids_change(options):
             cluster.tool.refuses("plain beanstalkd", "import", binlog, "--add", "--proxy", other.address)
 
 
+def a_new_cluster_remembers_its_selection(options):
+    with Cluster(options, "source", nodes=1) as source, source.client() as client:
+        jobs = {}
+        for tube in "mail", "sms":
+            source.tool("policy", "set", tube, "max-attempts=1", "dead-letter=failed", source.via_nodes)
+            client.use(tube)
+            jobs[client.put(b"waits")] = tube
+            jobs[letter := client.put(b"fails")] = "failed"
+            client.release(client.reserve_job(letter)[0])
+        source.tool("backup", backup := source.dir / "backup", source.via_nodes)
+        for first, second, count in ("mail", "failed", 3), ("failed", "mail", 3), ("sms", "sms", 2):
+            with Cluster(options, f"seeded-{first}", nodes=1, start=False) as cluster:
+                cluster.found("restore", backup, "--tube", first)
+                with cluster.client() as restored:
+                    cluster.tool("restore", backup, "--tube", second, cluster.via_nodes)
+                    equal(total(restored), count, f"the jobs of {first} and {second}")
+                    cluster.tool("restore", backup, "--add", cluster.via_nodes)
+                    equal(total(restored), len(jobs), "the jobs after the rest")
+                    equal({job: restored.stats_job(job)["tube"] for job in jobs}, jobs, "the tubes by id")
+
+
 def a_new_cluster_remembers_its_source(options):
     with Cluster(options, "seeded", nodes=1, start=False) as cluster:
         binlog = write_binlog(cluster, "old", ["mail"], 3)
-        part = cluster.tool("import", binlog, "--tube=mail", "--data-dir=part", "--as=d=127.0.0.1:1")
-        check("does not record this load" in part.stderr, "no warning that --tube leaves no record")
-        check("does not record" not in cluster.found("import", binlog).stderr, "a warning without --tube")
+        cluster.found("import", binlog)
         with cluster.client() as client:
             for job in 1, 2, 3:
                 client.delete(job)
@@ -216,5 +235,6 @@ def a_declined_import_records_nothing(options):
 
 if __name__ == "__main__":
     testing.need("beanstalkd")
-    testing.main([overlapping_selections_load_each_job_once, only_used_ids_change, a_new_cluster_remembers_its_source,
+    testing.main([overlapping_selections_load_each_job_once, only_used_ids_change,
+                  a_new_cluster_remembers_its_selection, a_new_cluster_remembers_its_source,
                   interruptions_and_rivals, refusals_come_before_the_first_job, a_declined_import_records_nothing])

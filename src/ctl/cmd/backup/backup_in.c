@@ -4,47 +4,86 @@
 #include <sys/stat.h>
 
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_mem.h"
 #include "common/sys/cb_errno.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/load.h"
 #include "ctl/cmd/backup/load_caps.h"
 #include "ctl/cmd/backup/load_check.h"
+#include "ctl/cmd/backup/load_parts.h"
 #include "ctl/cmd/backup/load_policies.h"
 #include "ctl/cmd/backup/load_schedules.h"
 #include "ctl/cmd/backup/steps.h"
 #include "ctl/offline/seed.h"
 
-static bool selects_tubes(const struct backup_run *r)
+/* The records that the same load into a running cluster would leave. */
+struct plan {
+    struct load_parts parts;
+    struct cb_buf sources;           /* of struct seed_source; those of the parts after the first */
+    uint8_t (*tags)[SURVEY_TAG_LEN]; /* by the number of the record */
+};
+
+static void add_source(struct plan *p, struct seed_source source)
 {
-    return r->tubes.len > 0 || (r->ns.len > 0 && r->binlog == NULL);
+    if (source.id != 0) {
+        cb_buf_append(&p->sources, &source, sizeof(source));
+    }
 }
 
-/* Unless tubes are selected, the new cluster knows the source as loaded. With a selection, the
- * record would have no reserved ids for the other tubes. */
-static bool seed(struct backup_run *r, const struct survey *survey, struct cb_span policies)
+static bool find_part(struct load_parts *parts, uint64_t n, bool *found, struct ctl_source *out)
 {
-    uint8_t note[SURVEY_TAG_LEN];
-    cb_store_le(note, SURVEY_ALL_TUBES, SURVEY_TAG_LEN);
-    /* The last record lets load_check_copies recognize a later copy of the same queue. */
+    *found = n == 0;
+    *out = parts->record;
+    return true;
+}
+
+static bool claim_part(struct load_parts *parts, uint64_t n, uint64_t tag, struct ctl_source *out)
+{
+    struct plan *p = CB_CONTAINER(parts, struct plan, parts);
+    cb_store_le(p->tags[n], tag, SURVEY_TAG_LEN);
+    cb_store_le(out->note, tag, SURVEY_TAG_LEN);
+    if (n > 0) {
+        add_source(p, (struct seed_source){.id = survey_record_id(&parts->survey, NULL, n),
+                                           .note = cb_span(p->tags[n], SURVEY_TAG_LEN)});
+    }
+    return true;
+}
+
+static bool pass_part(struct load_parts *parts, const struct load_part *p)
+{
+    parts->record.position = p->before + p->pauses + p->jobs;
+    return true;
+}
+
+/* The new cluster records what it has of the source, so that a later load adds only the rest. */
+static bool seed(struct plan *p, struct cb_span policies)
+{
+    struct backup_run *r = p->parts.r;
+    const struct survey *survey = &p->parts.survey;
+    p->tags = cb_calloc(2 * survey->by_key.len + 1, SURVEY_TAG_LEN); /* two records for a part */
+    if (!load_parts_send(&p->parts)) {
+        return false;
+    }
+    uint64_t position = p->parts.record.position;
+    add_source(p, (struct seed_source){.id = load_schedules_source(r, survey)});
+    add_source(p, (struct seed_source){.id = survey_record_id(survey, NULL, 0),
+                                       .note = cb_span(p->tags[0], SURVEY_TAG_LEN),
+                                       .position = position,
+                                       .has_rest = position < survey->pauses + survey->jobs});
+    /* This record lets load_check_copies recognize a later copy of the same queue. */
     uint8_t digest[sizeof(survey->digest)];
     cb_store_le(digest, survey->digest, sizeof(digest));
     const struct survey_subset *oldest = survey_oldest(survey, r->ns, &r->tubes);
-    const struct seed_source sources[] = {
-        {.id = load_schedules_source(r, survey)},
-        {.id = survey_record_id(survey, NULL, 0),
-         .note = cb_span(note, SURVEY_TAG_LEN),
-         .position = survey->pauses + survey->jobs},
-        {.id = oldest != NULL ? oldest->first_digest : 0, .note = cb_span(digest, sizeof(digest))},
-        {0},
-    };
-    const struct seed_config config = {
-        .dir = r->data_dir,
-        .member = r->as,
-        .id_gap = r->id_gap,
-        .policies = policies,
-        .schedules = cb_buf_span(&survey->schedules),
-        .sources = selects_tubes(r) ? NULL : sources + (sources[0].id == 0)};
+    add_source(p, (struct seed_source){.id = oldest != NULL ? oldest->first_digest : 0,
+                                       .note = cb_span(digest, sizeof(digest))});
+    cb_buf_append(&p->sources, &(struct seed_source){}, sizeof(struct seed_source));
+    const struct seed_config config = {.dir = r->data_dir,
+                                       .member = r->as,
+                                       .id_gap = r->id_gap,
+                                       .policies = policies,
+                                       .schedules = cb_buf_span(&survey->schedules),
+                                       .sources = (const void *)p->sources.base};
     struct archive_sink *sink = seed_sink(&config, r->error);
     if (sink != NULL && !load_caps_are_wanted(r)) {
         sink->caps = NULL;
@@ -54,31 +93,27 @@ static bool seed(struct backup_run *r, const struct survey *survey, struct cb_sp
 
 static bool into_directory(struct backup_run *r, const char *verb)
 {
-    struct survey survey;
+    struct plan plan = {
+        .parts = {.r = r, .find = find_part, .claim = claim_part, .send = pass_part}};
+    struct survey *survey = &plan.parts.survey;
     struct cb_policies policies = {0};
     fprintf(stderr, "Using a new cluster in %s\n", r->data_dir);
-    bool ok = backup_run_pour_chain(r, survey_sink(&survey, backup_run_select(r, NULL)));
-    load_schedules_select(r, &survey);
+    bool ok = backup_run_pour_chain(r, survey_sink(survey, backup_run_select(r, NULL)));
+    load_schedules_select(r, survey);
     ok = ok && load_check_source(r) &&
-         load_policies_choose(r, cb_buf_span(&survey.policies), &policies) &&
-         backup_run_become_owner(r, r->data_dir) && seed(r, &survey, cb_buf_span(&policies.bytes));
+         load_policies_choose(r, cb_buf_span(&survey->policies), &policies) &&
+         backup_run_become_owner(r, r->data_dir) && seed(&plan, cb_buf_span(&policies.bytes));
     cb_policies_fini(&policies);
     if (ok) {
         r->schedules =
-            load_schedules_print(cb_buf_span(&survey.schedules), verb, cli_notes(r->cli));
+            load_schedules_print(cb_buf_span(&survey->schedules), verb, cli_notes(r->cli));
         tally_print_policies(r->policies, verb, cli_notes(r->cli));
         tally_print(&r->tally, verb, cli_notes(r->cli));
         steps_print(&(struct steps){.dir = r->data_dir, .member = r->as}, cli_notes(r->cli));
     }
-    survey_fini(&survey);
-    if (ok && selects_tubes(r)) {
-        fprintf(stderr,
-                "warning: the new cluster does not record this load, because %s was given. To "
-                "load more of %s later, select neither these tubes nor those that hold or sent "
-                "their dead letters; otherwise jobs "
-                "will exist twice.\n",
-                r->tubes.len > 0 ? "--tube" : "--namespace", r->operand);
-    }
+    survey_fini(survey);
+    cb_buf_fini(&plan.sources);
+    cb_free(plan.tags);
     return ok;
 }
 

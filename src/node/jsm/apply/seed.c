@@ -97,14 +97,19 @@ void jsm_seed_caps(struct jsm *m, struct cb_span list, const char *version)
     }
 }
 
-void jsm_seed_source(
-    struct jsm *m, uint64_t token, struct cb_span note, uint64_t position, const char *version)
+void jsm_seed_source(struct jsm *m,
+                     uint64_t token,
+                     struct cb_span note,
+                     uint64_t position,
+                     bool has_rest,
+                     const char *version)
 {
     const struct cb_command begin = {.token = token, .count = UINT32_MAX, .note = note};
     jsm_seed_level(m, cb_op_specs[CB_OP_LOAD_BEGIN].level, version);
     (void)jsm_source_begin(m, &begin);
     struct jsm_source *s = cb_map_get(&m->sources->by_token, token);
     s->progress.position = position;
+    s->progress.ids_from = has_rest ? 1 : s->progress.ids_from;
     jsm_mark(m, &m->stored);
     jsm_mark(m, &s->stored);
 }
