@@ -15,6 +15,7 @@
 #define UNIX_TIME_END 10000000000 /* a longer number is milliseconds, or a date with a time */
 #define YEAR_2101_MS UINT64_C(4133980800000)
 #define CLOCK_SKEW_MS 60000
+#define WESTMOST_ZONE_S (-12 * 3600)
 
 /* Returns the earlier or the later moment of a local time, which differ in an hour that repeats. */
 static time_t local_time(struct tm fields, bool is_end)
@@ -53,7 +54,8 @@ read_rest(const char *rest, struct tm fields, bool has_seconds, bool is_end, uin
     time_t as_utc = timegm(&day);
     time_t seconds = rest[0] != '\0' ? as_utc - zone.tm_gmtoff : local_time(fields, is_end);
     *ms = (uint64_t)seconds * 1000 + fraction_ms;
-    return end != NULL && end[0] == '\0' && seconds > 0 &&
+    /* No zone is that far west, so 09:00-17:00 is a period. */
+    return end != NULL && end[0] == '\0' && seconds > 0 && zone.tm_gmtoff >= WESTMOST_ZONE_S &&
            day.tm_mday == fields.tm_mday; /* not February 30 */
 }
 

@@ -134,6 +134,7 @@ static void a_time_of_day_is_no_zone_and_no_date(void **state)
     assert_int_equal(read_ms("2026-03-01-09:30", false), 0);
     assert_int_equal(read_ms("2026-03-01-0930", false), 0);
     assert_int_equal(read_ms("2026-03-01-00:00", false), 0);
+    assert_int_equal(read_ms("2026-03-01T09:00-17:00", false), 0);
     assert_int_equal(read_ms("09:30", false), 0);
     assert_int_equal(read_ms("2026-03-01 -05:00", false), MARCH_1_MS + 5 * HOUR_MS);
     assert_int_equal(read_ms("2026-03-01T00:00-05:00", false), MARCH_1_MS + 5 * HOUR_MS);
