@@ -30,7 +30,7 @@ from browser import Browser  # noqa: E402
 
 ANSWER_MS, LOSS_PERCENT, WAIT_MS = 200, 5, 100
 BODY = b"x" * 100
-SCRIPTS = [path.name for path in (ROOT / "src/ctl/cmd/dashboard").glob("*.js")]
+SCRIPTS = [path.name for path in (ROOT / "src/ctl/dashboard/page").rglob("*.js")]
 SECRET = "0123456789abcdef"
 WORKERS = 500
 # The link of each view, its rows, and its requests.

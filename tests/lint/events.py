@@ -24,7 +24,7 @@ def logged(root):
     for path in lintlib.files(root, ".c"):
         name = path.relative_to(root).as_posix()
         if not name.startswith(("src/common/", "src/node/", "src/proxy/", "src/ctl/cmd/serve/",
-                                "src/ctl/cmd/dashboard/")):
+                                "src/ctl/dashboard/")):
             continue
         text = lintlib.read(path) or ""
         parts = [text] if name == OWN else CALL.findall(text) + TABLE.findall(text)

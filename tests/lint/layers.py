@@ -100,10 +100,12 @@ MAY_SEE = {
     "ctl/offline": BASE + ["common/sys", "ctl/archive", "node/jsm", "node/entry", "node/store", "node/replica",
                            "common/version",
                            "node/datadir", "node/members", "node/roster", "node/jobs", "node/upkeep"],
+    # The monitor watches the cluster, and knows nothing of requests.
+    "ctl/dashboard/monitor": TOOL + ["ctl/jobs"],
+    "ctl/dashboard/server": TOOL + ["ctl/jobs", "ctl/pki", "common/http", "ctl/dashboard/monitor"],
     # Commands do not include each other.
     "ctl/cmd/backup": TOOL + ["ctl/archive", "ctl/jobs", "ctl/local", "ctl/pki", "ctl/offline"],
     "ctl/cmd/bench": TOOL + ["ctl/bench"],
-    "ctl/cmd/dashboard": TOOL + ["ctl/jobs", "ctl/pki", "common/http"],
     "ctl/cmd/dev": TOOL + ["ctl/local"],
     "ctl/cmd/health": TOOL + ["common/version", "ctl/jobs", "ctl/local", "ctl/pki"],
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
@@ -115,7 +117,8 @@ MAY_SEE = {
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/local", "ctl/offline", "common/tls"],
     "ctl/cmd/work": TOOL + ["common/metrics"],
     "ctl/cmd/migrate": TOOL + ["ctl/archive", "ctl/jobs"],
-    "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http", "common/version"],
+    "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "ctl/dashboard/server", "common/http",
+                       "common/version"],
     "ctl": ["common/version", "ctl/client", "ctl/cmd"],
 }
 
@@ -139,7 +142,7 @@ THIRD_PARTY = [
     (r"ut(hash|list|array|string)\.h", ["node/jsm"]),
     (r"jansson\.h", ["ctl/cli", "ctl/local", "ctl/jobs", "ctl/cmd/health", "node/report"]),
     (r"microhttpd\.h", ["common/http"]),
-    (r"crypt\.h", ["ctl/cmd/dashboard"]),
+    (r"crypt\.h", ["ctl/dashboard/server"]),
     (r"systemd/.*", ["common/sys"]),
     (r"getopt\.h", ["common/sys"]),
 ]

@@ -96,7 +96,7 @@ def every_key(options):
 
 
 def every_route(_options):
-    api, login = ((ROOT / f"src/ctl/cmd/dashboard/dashboard_{name}.c").read_text() for name in ("api", "login"))
+    api, login = ((ROOT / f"src/ctl/dashboard/server/dashboard_{name}.c").read_text() for name in ("api", "login"))
     routes = [*re.findall(r'\{"(GET|POST)", "([\w-]+)"', api),
               *(("POST", name) for name in re.findall(r'is_post\(call, "([\w-]+)"', login)),
               *(("GET", name) for name in re.findall(r'strcmp\(call->name, "([\w-]+)"', login))]

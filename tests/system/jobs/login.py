@@ -15,7 +15,7 @@ from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
 
 # Taken from the source, so that a new route is tested too.
-ROUTES = re.findall(r'\{"(GET|POST)", "([\w-]+)"', (ROOT / "src/ctl/cmd/dashboard/dashboard_api.c").read_text())
+ROUTES = re.findall(r'\{"(GET|POST)", "([\w-]+)"', (ROOT / "src/ctl/dashboard/server/dashboard_api.c").read_text())
 CHANGES = [(method, name) for method, name in ROUTES if method == "POST" or name.endswith("count")]
 SECRET = "0123456789abcdef"
 

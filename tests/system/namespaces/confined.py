@@ -194,7 +194,7 @@ def methods(channel, ids, metadata):
 
 
 def routes(team, ids):
-    found = re.findall(r'\{"(GET|POST)", "([\w-]+)"', (ROOT / "src/ctl/cmd/dashboard/dashboard_api.c").read_text())
+    found = re.findall(r'\{"(GET|POST)", "([\w-]+)"', (ROOT / "src/ctl/dashboard/server/dashboard_api.c").read_text())
     equal({name for _, name in found} - ROUTES, set(), "routes without a stated behavior")
     with team.dashboard() as url:
         for method, name in found:

@@ -1,0 +1,6 @@
+cb_test(test_dashboard_events SOURCES test_dashboard_events.c LINK ctl_dashboard)
+cb_test(test_dashboard_guard SOURCES test_dashboard_guard.c LINK ctl_dashboard)
+cb_test(test_dashboard_history SOURCES test_dashboard_history.c LINK ctl_dashboard)
+cb_test(test_dashboard_sessions SOURCES test_dashboard_sessions.c LINK ctl_dashboard)
+cb_test(test_dashboard_times SOURCES test_dashboard_times.c LINK ctl_dashboard)
+cb_test(test_dashboard_users SOURCES test_dashboard_users.c LINK ctl_dashboard)
