@@ -203,6 +203,7 @@ struct jsm_outcomes_view jsm_outcomes_view(const struct jsm_outcomes *o, uint32_
     if (is_current(&o->surge, now_s)) {
         v.unusual_failures = (uint32_t)cb_min(o->surge.kept + o->surge.later, UINT32_MAX);
         v.unusual_s = now_s - o->surge.first_s;
+        v.unusual_end_s = now_s - o->surge.last_s;
     }
     return v;
 }
