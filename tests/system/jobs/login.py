@@ -5,6 +5,7 @@ import os
 import re
 import select
 import signal
+import time
 
 from cbtest import ROOT, dashboard, serve, testing
 from cbtest.beanstalk import connect
@@ -111,6 +112,26 @@ def access_ends(options):
         equal(stays.status("GET", "overview"), 200, "a session while someone guesses its password")
 
 
+def a_removed_user_stays_logged_out(options):
+    with shared(options, "removed") as (c, _, address):
+        users, whole = c.dir / "users", (c.dir / "users").read_text()
+        for name, is_idle in ("alice", False), ("carol", True):
+            removed, stays = logged_in(address, name), logged_in(address, "ali")
+            (c.dir / "new").write_text(re.sub(f"{name}:.*\n", "", whole))
+            (c.dir / "new").replace(users)
+            if is_idle:
+                time.sleep(2)  # any request would make the dashboard read the file
+            else:
+                equal(removed.status("GET", "overview"), 401, "the status of a removed user")
+            (c.dir / "new").write_text(whole)
+            (c.dir / "new").replace(users)
+            equal([v.status("GET", "overview") for v in (removed, stays)], [401, 200], "with the line restored")
+        c.kill("dashboard")
+        dashboard.start(c, *login_flags(c, address), "--admins=alice,dave")
+        until("the warning", 60, lambda: c.lines("dashboard", "dashboard.admin_unknown", "dave"))
+        equal(len(c.lines("dashboard", "dashboard.admin_unknown")), 1, "the warnings about admins")
+
+
 def limits_refuse_at_once(options):
     with shared(options, "limits") as (c, _, address):
         user = logged_in(address, "ali")
@@ -171,5 +192,5 @@ def serve_runs_it_and_outlives_it(options):
 
 if __name__ == "__main__":
     testing.main([unsafe_options_are_refused, only_admins_change_jobs, admins_work_at_once, access_ends,
-                  limits_refuse_at_once,
+                  a_removed_user_stays_logged_out, limits_refuse_at_once,
                   a_reverse_proxy_names_the_user, no_action_without_its_log_line, serve_runs_it_and_outlives_it])

@@ -121,6 +121,7 @@ static enum cli_exit run(struct cli *cli)
     }
     dashboard_inbox_init(&d->inbox, loop);
     announce(cli, d, http_address(http));
+    dashboard_login_start(&d->login);
     if (uv_thread_create(&thread, run_http, loop) != 0) {
         cb_die("cannot start a thread; check the limits on processes and memory");
     }

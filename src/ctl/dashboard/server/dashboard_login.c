@@ -6,11 +6,13 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/dashboard/server/dashboard_guard.h"
 #include "ctl/dashboard/server/dashboard_reply.h"
 #include "ctl/pki/files.h"
 
 #define CHECKS_MAX 2 /* limits the cores that check passwords */
+#define USERS_POLL_MS 250
 
 struct attempt {
     uv_work_t work;
@@ -106,6 +108,51 @@ static void start_login(struct dashboard_login *l, struct http_request *r)
     json_decref(form);
 }
 
+/* Returns whether the session is still open. Restoring its user's line must not revive it. */
+static bool check_session(const struct dashboard_login *l, struct dashboard_session *session)
+{
+    if (session->until_s != 0 && !dashboard_users_has(l->config->users, &session->account)) {
+        *session = (struct dashboard_session){.until_s = 0};
+    }
+    return session->until_s != 0;
+}
+
+static void on_users_change(uv_fs_poll_t *poll,
+                            CB_UNUSED int status,
+                            CB_UNUSED const uv_stat_t *before,
+                            CB_UNUSED const uv_stat_t *now)
+{
+    struct dashboard_login *l = poll->data;
+    for (size_t i = 0; i < DASHBOARD_SESSIONS_MAX; i++) {
+        (void)check_session(l, &l->sessions.all[i]);
+    }
+}
+
+/* It is no reason to refuse the start: a removed admin would then keep everyone out. */
+static void log_unknown_admins(const struct dashboard_config *c)
+{
+    for (const char *at = c->admins; at != NULL && *at != '\0'; at += strspn(at, ", ")) {
+        size_t len = strcspn(at, ",");
+        const struct path name =
+            files_path("%.*s", CTL_TEXT(dashboard_users_trim(cb_span(at, len))));
+        if (len > 0 && !dashboard_users_has_name(c->users, name.text)) {
+            cb_log(CB_LOG_WARN, "dashboard.admin_unknown", "user=%s", cb_log_quote(name.text).text);
+        }
+        at += len;
+    }
+}
+
+void dashboard_login_start(struct dashboard_login *l)
+{
+    if (l->config->users != NULL) {
+        log_unknown_admins(l->config);
+        l->users_poll.data = l;
+        CB_ASSERT(uv_fs_poll_init(l->loop, &l->users_poll) == 0);
+        CB_ASSERT(uv_fs_poll_start(&l->users_poll, on_users_change, l->config->users,
+                                   USERS_POLL_MS) == 0);
+    }
+}
+
 static bool is_post(const struct dashboard_call *call, const char *name)
 {
     return strcmp(http_request_method(call->request), "POST") == 0 && strcmp(call->name, name) == 0;
@@ -123,7 +170,7 @@ static const char *user_of_session(struct dashboard_login *l, const struct dashb
     } else if (session != NULL && is_post(call, "logout")) {
         *session = (struct dashboard_session){.until_s = 0};
         reply_with_cookie(l->config, r, "");
-    } else if (session != NULL && dashboard_users_has(l->config->users, &session->account)) {
+    } else if (session != NULL && check_session(l, session)) {
         return session->account.name;
     } else if (!dashboard_reply_file(r, call->name[0] == '\0' ? "login.html" : call->name)) {
         dashboard_reply_text(r, 401, "Log in first.");

@@ -163,11 +163,22 @@ bool dashboard_users_verify(const char *path,
     return ok;
 }
 
-bool dashboard_users_has(const char *path, const struct dashboard_account *account)
+static bool find(const char *path, const char *name, struct dashboard_account *out)
 {
     struct cb_buf ignored = CB_BUF_NULL;
-    struct dashboard_account found;
-    bool is_known = scan(path, account->name, &found, &ignored);
+    bool is_known = scan(path, name, out, &ignored);
     cb_buf_fini(&ignored);
-    return is_known && strcmp(found.hash, account->hash) == 0;
+    return is_known;
+}
+
+bool dashboard_users_has_name(const char *path, const char *name)
+{
+    struct dashboard_account found;
+    return find(path, name, &found);
+}
+
+bool dashboard_users_has(const char *path, const struct dashboard_account *account)
+{
+    struct dashboard_account found;
+    return find(path, account->name, &found) && strcmp(found.hash, account->hash) == 0;
 }

@@ -26,6 +26,7 @@ CB_MUST_USE bool dashboard_users_check(const char *path, struct cb_buf *error);
 bool dashboard_users_verify(const char *path,
                             struct dashboard_account *account,
                             const char *password);
+bool dashboard_users_has_name(const char *path, const char *name);
 /* Returns whether the file still has this name with this hash. */
 bool dashboard_users_has(const char *path, const struct dashboard_account *account);
 
