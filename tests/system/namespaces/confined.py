@@ -96,7 +96,7 @@ TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
           "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job",
           "outage", "unfinished", "retry-count", "retry", "bury-count", "bury", "take", "pause-group",
-          "run-schedule", "pause-schedule", "resume-schedule", "move", "move-caveats", "events"}
+          "run-schedule", "pause-schedule", "resume-schedule", "move", "move-caveats", "events", "failure-times"}
 OUTSIDE = f"{SECRET}-letters"  # the operator's dead-letter tube
 TAILS_MAX = 32  # JOBS_READERS_MAX
 

@@ -5,42 +5,46 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_namespace.h"
-#include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_diagnosis.h"
-#include "ctl/jobs/ctl_json.h"
 
 #define MINUTE_MS INT64_C(60000)
 #define PROBE_GAP_MS 15000          /* a probe that waits for its timeouts takes less */
 #define SAMPLE_GAP_MS 90000         /* three samples */
 #define ELECTION_MS 10000           /* a shorter time without a leader is part of a leader change */
 #define LEAD_MAX_MS (5 * MINUTE_MS) /* limits how far a wait moves an event's start back */
-#define SLOW_FACTOR 5               /* runs that take this many times as long are mentioned */
 #define SETTLE_MS 20000             /* after an outage, the leader waits for workers to return */
 #define CLUSTER_SHARE 50            /* so many of each kind without a tube are always kept */
 #define FILTER_SIZE 4096
+#define SURGE_QUIET_MS 120000 /* until then, the node counts any failure as part of the surge */
+#define SURGE_JITTER_MS 1200  /* the node counts whole seconds, so two samples can differ by this */
 
 #define FAILURE_SYMPTOMS (1U << SYMPTOM_FAILING | 1U << SYMPTOM_FAILED)
 
-static const struct {
-    const char *name;
-    int64_t merge_ms; /* an event that begins again within this time is the same one */
-} kinds[] = {
-    [DASHBOARD_TROUBLE] = {"trouble", 30 * MINUTE_MS},
-    [DASHBOARD_FAILURES] = {"failures", DASHBOARD_FAILURES_PAUSE_MS},
-    [DASHBOARD_PAUSE] = {"pause", 5 * MINUTE_MS},
-    [DASHBOARD_OUTAGE] = {"outage", MINUTE_MS},
-    [DASHBOARD_LEADER] = {"leader", MINUTE_MS},
-    [DASHBOARD_MEMBER] = {"member", 5 * MINUTE_MS},
-    [DASHBOARD_GAP] = {"gap", 0}, /* the time between two was watched */
-    [DASHBOARD_OVERFLOW] = {"overflow", 30 * MINUTE_MS},
+/* An event that begins again within this time is the same one. */
+static const int64_t merge_ms[] = {
+    [DASHBOARD_TROUBLE] = 30 * MINUTE_MS,
+    [DASHBOARD_FAILURES] = 5 * MINUTE_MS,
+    [DASHBOARD_PAUSE] = 5 * MINUTE_MS,
+    [DASHBOARD_GROUP_PAUSE] = 5 * MINUTE_MS,
+    [DASHBOARD_OUTAGE] = MINUTE_MS,
+    [DASHBOARD_LEADER] = MINUTE_MS,
+    [DASHBOARD_MEMBER] = 5 * MINUTE_MS,
+    [DASHBOARD_GAP] = 0, /* the time between two was watched */
+    [DASHBOARD_OVERFLOW] = 30 * MINUTE_MS,
 };
 
 #define PRINT(array, ...) (void)snprintf(array, sizeof(array), __VA_ARGS__)
 
-static bool has_tube(const struct dashboard_event *e)
+static int64_t later(int64_t a, int64_t b)
 {
-    return e->kind < DASHBOARD_OUTAGE;
+    return a > b ? a : b;
+}
+
+static size_t last_span_of(const struct dashboard_event *e)
+{
+    CB_ASSERT(e->times > 0);
+    return (e->times - 1) % DASHBOARD_SPANS_MAX;
 }
 
 /* ---- the two pools ---- */
@@ -87,7 +91,7 @@ static struct dashboard_event *pool_latest(struct dashboard_event *pool, size_t 
 /* Namespaces are not limited, so the smallest share could otherwise be a single event. */
 static uint32_t weight_of(const struct dashboard_event *e)
 {
-    return has_tube(e) || e->n_share > CLUSTER_SHARE ? e->n_share : 0;
+    return dashboard_event_has_tube(e) || e->n_share > CLUSTER_SHARE ? e->n_share : 0;
 }
 
 /* The largest share gives way, and in it the tube with the most events. */
@@ -102,8 +106,8 @@ static bool gives_way_to(const struct dashboard_event *a, const struct dashboard
 static void end_event(struct dashboard_events *all, struct dashboard_event *open, int64_t end_ms)
 {
     struct dashboard_event event = pool_take(all->open, &all->n_open, open);
-    event.end_ms = event.failures.is_dated ? event.failures.last_ms : end_ms;
-    event.failures.is_busy = false;
+    event.end_ms = event.kind == DASHBOARD_FAILURES ? event.failures.last_ms : end_ms;
+    event.spans[last_span_of(&event)].end_ms = event.end_ms;
     if (all->n_ended == DASHBOARD_ENDED_MAX) {
         struct dashboard_event *first = all->ended;
         for (struct dashboard_event *e = all->ended; e < all->ended + all->n_ended; e++) {
@@ -126,7 +130,7 @@ static bool make_way(struct dashboard_events *all, uint64_t share, uint64_t wait
         n_own += e->share == share;
     }
     for (struct dashboard_event *e = all->open; e < all->open + all->n_open; e++) {
-        if (has_tube(e)) {
+        if (dashboard_event_has_tube(e)) {
             n_of_tubes++;
             bool is_larger = largest == NULL || e->n_share > largest->n_share ||
                              (e->n_share == largest->n_share && e->id > largest->id);
@@ -173,13 +177,15 @@ static struct dashboard_event *open_event(struct dashboard_events *all,
     }
     struct dashboard_event event = {.key = key, .share = share, .kind = kind, .start_ms = start_ms};
     found = pool_latest(all->ended, all->n_ended, key);
-    if (found != NULL && start_ms - found->end_ms <= kinds[kind].merge_ms) {
+    if (found != NULL && start_ms - found->end_ms <= merge_ms[kind]) {
         event = pool_take(all->ended, &all->n_ended, found);
+        start_ms = later(start_ms, event.end_ms);
     } else {
         event.id = ++all->last_id;
         PRINT(event.name, "%.*s", CTL_TEXT(name));
     }
     event.times++;
+    event.spans[last_span_of(&event)].start_ms = event.failures.last_ms = start_ms;
     event.is_end_unseen = false;
     CB_ASSERT(all->n_open < sizeof(all->open) / sizeof(all->open[0]));
     return pool_add(all->open, &all->n_open, &event);
@@ -361,12 +367,15 @@ static void
 describe(struct cb_buf *out, const struct dashboard_event *e, const struct wire_tube_row *t)
 {
     const struct wire_tube_progress *p = &t->progress;
-    uint64_t unusual = cb_excess(p->unusual_failures, e->failures.n_earlier);
+    uint64_t unusual = p->unusual_failures;
     if (e->kind == DASHBOARD_TROUBLE) {
         ctl_diagnosis_facts(out, t);
     } else if (e->kind == DASHBOARD_PAUSE) {
         cb_buf_printf(out, "The pause was set to last %s more.",
                       ctl_text_time(t->pause_left_ms).text);
+    } else if (e->kind == DASHBOARD_GROUP_PAUSE) {
+        cb_buf_printf(out, "The tube had %" PRIu64 " paused group%s.", t->groups.paused,
+                      ctl_text_plural(t->groups.paused));
     } else if (unusual > 0) {
         cb_buf_printf(out, "%" PRIu64 " job%s had failed for good, which is unusually many.",
                       unusual, ctl_text_plural(unusual));
@@ -395,6 +404,8 @@ static void explain(struct dashboard_event *e,
     e->text_ms = e->end_ms;
     if (e->kind == DASHBOARD_TROUBLE && diagnose(t).symptoms == symptoms) {
         ctl_diagnosis_label(&text, t);
+    } else if (e->kind == DASHBOARD_GROUP_PAUSE) {
+        cb_buf_append_str(&text, "group paused");
     } else {
         cb_buf_append_str(&text, symptoms != 0 ? symptom_names[__builtin_ctz(symptoms)] : "paused");
     }
@@ -424,6 +435,61 @@ static void note_run_time(struct dashboard_event *e, const struct wire_tube_row 
         uint64_t mean_us = t->reserved * MINUTE_MS * 1000 / t->flow.runs;
         e->slow_run_us = cb_max(e->slow_run_us, cb_min(mean_us, t->activity.run_p99_us));
     }
+}
+
+/* A leader of 0.9.0 reports only the start. Its surge lasts while samples have any failure. */
+static void note_surge(struct dashboard_event *e, const struct wire_tube_row *t, int64_t now_ms)
+{
+    struct dashboard_failures *f = &e->failures;
+    const struct dashboard_span seen = {now_ms - (int64_t)t->progress.unusual_ms,
+                                        now_ms - (int64_t)t->progress.unusual_end_ms};
+    f->is_end_estimated = t->progress.unusual_end_ms == 0;
+    if (!f->has_surge) {
+        f->has_surge = true;
+        f->surge = seen;
+    }
+    if (seen.start_ms < f->surge.start_ms - SURGE_JITTER_MS) {
+        f->surge.start_ms = seen.start_ms;
+    }
+    if (seen.end_ms > f->surge.end_ms + SURGE_JITTER_MS &&
+        (!f->is_end_estimated || t->flow.failures > 0)) {
+        f->surge.end_ms = seen.end_ms;
+    }
+    if (e->times == 1 && f->surge.start_ms <= e->start_ms) {
+        e->start_ms = e->spans[0].start_ms = f->surge.start_ms;
+        e->is_start_unseen = false;
+    }
+    f->last_ms = later(f->last_ms, f->surge.end_ms);
+}
+
+/* The symptom `failing` outlasts the failures, so beside a surge it counts only with retries. */
+static void note_failures(struct dashboard_event *e,
+                          const struct wire_tube_row *t,
+                          unsigned symptoms,
+                          int64_t now_ms)
+{
+    struct dashboard_failures *f = &e->failures;
+    bool is_failing = (symptoms & 1U << SYMPTOM_FAILING) != 0;
+    if (t->progress.unusual_failures > 0) {
+        note_surge(e, t, now_ms);
+    }
+    if (is_failing && (!f->has_surge || t->retrying > 0)) {
+        f->last_ms = now_ms;
+    }
+    f->is_ongoing = now_ms - f->last_ms < SURGE_QUIET_MS;
+    f->has_retrying_jobs |= is_failing && t->retrying > 0;
+    f->has_failed_jobs |= f->has_surge || (t->retrying == 0 && t->buried + t->failed_elsewhere > 0);
+}
+
+/* Returns how long before its first sample an event began. */
+static int64_t
+lead_ms_of(const struct wire_tube_row *t, enum dashboard_event_kind kind, uint64_t waited_ms)
+{
+    if (kind == DASHBOARD_FAILURES) {
+        return t->progress.unusual_failures > 0 ? (int64_t)t->progress.unusual_ms : 0;
+    }
+    /* Jobs wait for a while before that is trouble. */
+    return t->max_wait_ms == 0 ? (int64_t)cb_min(waited_ms, LEAD_MAX_MS) : 0;
 }
 
 /* In an overflow, it spares most tubes the search of the open events. */
@@ -467,27 +533,19 @@ static void note_tube(struct dashboard_events *all,
         s->unlisted++;
         return;
     }
-    /* Jobs wait for a while before that is trouble. */
-    int64_t lead_ms = t->max_wait_ms == 0 ? (int64_t)cb_min(waited_ms, LEAD_MAX_MS) : 0;
-    struct dashboard_event *e = open_event(all, kind, t->name, now_ms - lead_ms);
-    if (dashboard_failures_begin_again(&e->failures, now_ms, t)) {
-        const struct dashboard_failures sequel = dashboard_failures_sequel(&e->failures);
-        end_event(all, e, now_ms);
-        e = open_event(all, kind, t->name, now_ms);
-        CB_ASSERT(!e->failures.is_sampled);
-        e->failures = sequel;
-    }
+    struct dashboard_event *e =
+        open_event(all, kind, t->name, now_ms - lead_ms_of(t, kind, waited_ms));
     e->waited_ms = waited_ms;
     if (e->text[0] == '\0') {
         e->is_start_unseen =
             !all->has_sampled || all->has_overflowed || now_ms - all->sampled_ms > SAMPLE_GAP_MS;
     }
     e->end_ms = now_ms;
-    uint64_t severity = t->pause_left_ms;
+    uint64_t severity = kind == DASHBOARD_GROUP_PAUSE ? t->groups.paused : t->pause_left_ms;
     if (kind == DASHBOARD_FAILURES) {
-        dashboard_failures_sample(&e->failures, now_ms, t, !e->is_start_unseen);
+        note_failures(e, t, symptoms, now_ms);
         severity = (uint64_t)t->progress.unusual_failures << 32 | t->progress.first_failures;
-        if (!dashboard_failures_are_ongoing(&e->failures)) {
+        if (!e->failures.is_ongoing && e->text[0] != '\0') {
             return; /* the diagnosis also counts the usual failures since then */
         }
     } else if (kind == DASHBOARD_TROUBLE) {
@@ -505,13 +563,6 @@ static void note_overflow(struct dashboard_events *all, int64_t now_ms, uint64_t
     PRINT(e->label, "many tubes");
     PRINT(e->text, "Up to %" PRIu64 " more troubles or pauses of tubes are not listed.",
           e->severity);
-}
-
-static void want_listings(struct dashboard_event *pool, size_t n)
-{
-    for (struct dashboard_event *e = pool; e < pool + n; e++) {
-        e->failures.is_changed |= e->failures.continues || e->failures.is_followed;
-    }
 }
 
 void dashboard_events_sample(struct dashboard_events *all,
@@ -534,6 +585,9 @@ void dashboard_events_sample(struct dashboard_events *all,
         if (t->pause_left_ms > 0) {
             note_tube(all, &s, t, DASHBOARD_PAUSE, 0);
         }
+        if (t->groups.paused > 0) {
+            note_tube(all, &s, t, DASHBOARD_GROUP_PAUSE, 0);
+        }
     }
     if (s.unlisted > 0) {
         note_overflow(all, now_ms, s.unlisted);
@@ -542,110 +596,12 @@ void dashboard_events_sample(struct dashboard_events *all,
     bool is_settling = !follows_gap && (all->is_down || now_ms < all->settled_ms);
     for (size_t i = all->n_open; !is_settling && i-- > 0;) {
         struct dashboard_event *e = &all->open[i];
-        if ((has_tube(e) || e->kind == DASHBOARD_OVERFLOW) && e->end_ms != now_ms) {
+        if ((dashboard_event_has_tube(e) || e->kind == DASHBOARD_OVERFLOW) && e->end_ms != now_ms) {
             e->is_end_unseen = follows_gap;
             end_event(all, e, follows_gap ? e->end_ms : now_ms);
         }
     }
-    want_listings(all->open, all->n_open);
-    want_listings(all->ended, all->n_ended);
     all->has_sampled = true;
     all->has_overflowed = s.unlisted > 0;
     all->sampled_ms = now_ms;
-}
-
-/* ---- the times of failures ---- */
-
-static struct dashboard_event *
-most_overdue(struct dashboard_event *pool, size_t n, struct dashboard_event *found)
-{
-    for (struct dashboard_event *e = pool; e < pool + n; e++) {
-        const struct dashboard_failures *f = &e->failures;
-        if (f->is_changed && (found == NULL || f->listed_ms < found->failures.listed_ms)) {
-            found = e;
-        }
-    }
-    return found;
-}
-
-struct dashboard_event *dashboard_events_undated(struct dashboard_events *all)
-{
-    return most_overdue(all->ended, all->n_ended, most_overdue(all->open, all->n_open, NULL));
-}
-
-/* ---- reading ---- */
-
-struct listed {
-    const struct dashboard_event *event;
-    int64_t start_ms;
-    bool is_open;
-};
-
-static int newest_first(const void *a, const void *b)
-{
-    const struct listed *x = a, *y = b;
-    return x->start_ms != y->start_ms
-               ? (x->start_ms < y->start_ms) - (x->start_ms > y->start_ms)
-               : (x->event->id < y->event->id) - (x->event->id > y->event->id);
-}
-
-static json_t *event_json(const struct listed *l, int64_t offset_ms)
-{
-    const struct dashboard_event *e = l->event;
-    const struct dashboard_failures *f = &e->failures;
-    bool is_open = l->is_open && dashboard_failures_are_ongoing(f);
-    json_int_t start_ms = l->start_ms + offset_ms;
-    json_int_t end_ms = (f->is_dated ? f->last_ms : e->end_ms) + offset_ms;
-    json_t *event = json_pack(
-        "{s:I,s:s,s:o,s:s,s:o,s:i,s:I,s:o?,s:b,s:b}", "id", (json_int_t)e->id, "kind",
-        kinds[e->kind].name, "tube", ctl_json_any_text(cb_span_str(has_tube(e) ? e->name : "")),
-        "label", e->label, "text", ctl_json_any_text(cb_span_str(e->text)), "times", (int)e->times,
-        "start_ms", start_ms, "end_ms", is_open ? NULL : json_integer(end_ms), "start_unseen",
-        e->is_start_unseen && !f->is_dated, "end_unseen", e->is_end_unseen && !f->is_dated);
-    if (e->kind == DASHBOARD_MEMBER) {
-        ctl_json_set(event, "member", ctl_json_any_text(cb_span_str(e->name)));
-    }
-    if (e->kind == DASHBOARD_MEMBER || has_tube(e)) {
-        ctl_json_set(event, "text_ms", json_integer(e->text_ms + offset_ms));
-    }
-    if (e->kind == DASHBOARD_FAILURES) {
-        json_int_t since_ms =
-            f->is_dated ? start_ms - DASHBOARD_FAILURES_MARGIN_MS : f->earliest_ms + offset_ms;
-        json_int_t until_ms = f->is_dated ? dashboard_failures_until_ms(f) + offset_ms : end_ms;
-        json_t *until = is_open || f->has_retrying_jobs
-                            ? NULL
-                            : json_integer(until_ms + DASHBOARD_FAILURES_MARGIN_MS);
-        /* The period is too wide until the first listing, which takes only seconds. */
-        bool offers_failed = f->has_failed_jobs || (f->is_listed && !f->is_dated);
-        ctl_json_set(event, "jobs",
-                     json_pack("{s:I,s:o?,s:b,s:b}", "since_ms", since_ms, "until_ms", until,
-                               "failed", offers_failed, "retrying", f->has_retrying_jobs));
-    }
-    if (e->usual_run_us > 0 && e->slow_run_us >= SLOW_FACTOR * e->usual_run_us) {
-        ctl_json_set_number(event, "usual_run_us", e->usual_run_us);
-        ctl_json_set_number(event, "slow_run_us", e->slow_run_us);
-    }
-    return event;
-}
-
-json_t *
-dashboard_events_json(const struct dashboard_events *all, const char *tube, int64_t offset_ms)
-{
-    struct listed listed[sizeof(all->open) / sizeof(all->open[0]) + DASHBOARD_ENDED_MAX];
-    size_t n = 0;
-    for (size_t i = 0; i < all->n_open + all->n_ended; i++) {
-        bool is_open = i < all->n_open;
-        const struct dashboard_event *e = is_open ? &all->open[i] : &all->ended[i - all->n_open];
-        if (tube[0] == '\0' || !has_tube(e) || strcmp(e->name, tube) == 0) {
-            int64_t start_ms = e->failures.is_dated ? e->failures.first_ms : e->start_ms;
-            listed[n++] = (struct listed){e, start_ms, is_open};
-        }
-    }
-    cb_sort(listed, n, sizeof(listed[0]), newest_first);
-    json_t *events = json_array();
-    for (size_t i = 0; i < n; i++) {
-        json_array_append_new(events, event_json(&listed[i], offset_ms));
-    }
-    return json_pack("{s:I,s:I,s:o}", "since_ms", (json_int_t)all->since_ms + offset_ms, "dropped",
-                     (json_int_t)all->dropped, "events", events);
 }

@@ -8,22 +8,37 @@
 #define CB_CTL_DASHBOARD_MONITOR_DASHBOARD_EVENTS_H
 
 #include "common/wire/wire_cluster.h"
+#include "common/wire/wire_jobs.h"
 #include "ctl/cli/cli.h"
-#include "ctl/dashboard/monitor/dashboard_failures.h"
 
 #define DASHBOARD_OPEN_MAX 200  /* limits the tubes' events that have not ended */
 #define DASHBOARD_ENDED_MAX 500 /* limits all other events */
 #define DASHBOARD_EVENT_TEXT_MAX 600
+#define DASHBOARD_SPANS_MAX 10 /* limits the latest spans that a merged event lists */
 
 enum dashboard_event_kind {
     DASHBOARD_TROUBLE, /* a symptom other than those of failures */
     DASHBOARD_FAILURES,
     DASHBOARD_PAUSE,
+    DASHBOARD_GROUP_PAUSE,
     DASHBOARD_OUTAGE, /* this and the following ones have no tube */
     DASHBOARD_LEADER,
     DASHBOARD_MEMBER,   /* the leader found it unhealthy */
     DASHBOARD_GAP,      /* the dashboard made no probe */
     DASHBOARD_OVERFLOW, /* tubes got no event, because of DASHBOARD_OPEN_MAX */
+};
+
+struct dashboard_span {
+    int64_t start_ms, end_ms;
+};
+
+struct dashboard_failures {
+    int64_t last_ms;             /* of the surge, or of the samples if that is later */
+    struct dashboard_span surge; /* in which unusually many jobs failed for good, if `has_surge` */
+    bool has_surge;
+    bool is_end_estimated; /* the leader's release does not report the end of a surge */
+    bool is_ongoing;       /* at the last sample */
+    bool has_failed_jobs, has_retrying_jobs;
 };
 
 struct dashboard_event {
@@ -32,6 +47,7 @@ struct dashboard_event {
     enum dashboard_event_kind kind;
     uint32_t times;           /* that it has begun */
     int64_t start_ms, end_ms; /* an open event ends where it was last seen */
+    struct dashboard_span spans[DASHBOARD_SPANS_MAX]; /* a ring, indexed by `times` less one */
     bool is_start_unseen, is_end_unseen;
     int64_t text_ms;   /* the moment that the text describes, for a tube or a member */
     uint64_t severity; /* at that moment */
@@ -41,6 +57,11 @@ struct dashboard_event {
     char name[CB_TUBE_NAME_MAX + 1]; /* of its tube or member */
     char label[48], text[DASHBOARD_EVENT_TEXT_MAX];
 };
+
+static inline bool dashboard_event_has_tube(const struct dashboard_event *e)
+{
+    return e->kind < DASHBOARD_OUTAGE;
+}
 
 struct dashboard_probe {
     const char *leader; /* its name; NULL if none has replied */
@@ -75,10 +96,6 @@ void dashboard_events_sample(struct dashboard_events *all,
                              int64_t now_ms,
                              const struct wire_tube_row *tubes,
                              size_t n);
-
-/* Returns the event whose failures most need to be dated, or NULL. It is borrowed until the next
- * probe or sample. */
-struct dashboard_event *dashboard_events_undated(struct dashboard_events *all);
 
 /* Lists the newest event first, and adds `offset_ms` to each time. If `tube` is not empty, it omits
  * the events of other tubes. */

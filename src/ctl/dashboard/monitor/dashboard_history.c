@@ -55,6 +55,7 @@ void dashboard_history_begin(struct dashboard_history *h, uint64_t now_s)
     while (h->step < now_s / DASHBOARD_HISTORY_STEP_S) {
         enter_next_step(h);
     }
+    h->is_first_sample = !h->is_sampled[h->step % STEPS];
     h->is_sampled[h->step % STEPS] = true;
 }
 
@@ -81,6 +82,17 @@ void dashboard_history_add(struct dashboard_history *h, struct cb_span name, uin
     s = s != NULL ? s : insert(h, name, at);
     s->last_step = h->step;
     s->values[h->step % STEPS] = (uint32_t)cb_clamp(value, s->values[h->step % STEPS], UINT32_MAX);
+}
+
+void dashboard_history_add_low(struct dashboard_history *h, struct cb_span name, uint64_t value)
+{
+    size_t at;
+    struct dashboard_series *s = find(h, name, &at);
+    if (h->is_first_sample) {
+        dashboard_history_add(h, name, value);
+    } else if (s != NULL) {
+        s->values[h->step % STEPS] = (uint32_t)cb_min(s->values[h->step % STEPS], value);
+    }
 }
 
 json_t *dashboard_history_json(const struct dashboard_history *h, struct cb_span name)

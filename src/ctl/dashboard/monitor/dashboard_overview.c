@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
 #include "common/base/cb_step.h"
 #include "common/sys/cb_clock.h"
@@ -28,6 +29,8 @@ static const char *const graphed_totals[] = {
     "failed",       "retrying",         "failures_per_hour", "runs_per_hour",
     "due",          "reserved",         "scheduled",         "oldest_due_ms",
     "runs_per_min", "finished_per_min", "failures_per_min",  NULL};
+
+#define FINISHED_LOW "finished_low_per_min"
 
 static const char *const time_keys[DASHBOARD_N_TIMES] = {"run_times", "wait_times"};
 
@@ -199,11 +202,25 @@ static void read_schedules(struct dashboard_overview *o)
     ctl_schedules_fini(&all);
 }
 
+const struct ctl_schedules *dashboard_overview_schedules(struct dashboard_overview *o)
+{
+    uint64_t began_ns = now_ns();
+    if (began_ns >= o->schedules_valid_until_ns) {
+        if (!ctl_schedules_read(o->queue->leader, "", 0, &o->schedules)) {
+            return NULL;
+        }
+        o->schedules_valid_until_ns =
+            now_ns() + cb_min(REUSE_FACTOR * (now_ns() - began_ns), REUSE_MAX_NS);
+    }
+    return &o->schedules;
+}
+
 static bool read_cluster(struct dashboard_overview *o)
 {
     if (!ctl_queue_tubes(o->queue, NULL, &o->tubes)) {
         return false;
     }
+    o->listed_ns = now_ns();
     json_decref(o->cluster);
     json_decref(o->total);
     o->cluster = cluster_of(o);
@@ -217,20 +234,24 @@ static void record(struct dashboard_overview *o)
     dashboard_history_begin(&o->of_totals, o->read_ns / CB_NS_PER_S);
     dashboard_history_begin(&o->of_tubes, o->read_ns / CB_NS_PER_S);
     dashboard_history_begin(&o->of_finished, o->read_ns / CB_NS_PER_S);
+    dashboard_history_begin(&o->of_finished_lows, o->read_ns / CB_NS_PER_S);
     dashboard_history_begin(&o->of_failures, o->read_ns / CB_NS_PER_S);
     for (const char *const *key = graphed_totals; *key != NULL; key++) {
         json_int_t value = json_integer_value(json_object_get(o->total, *key));
         dashboard_history_add(&o->of_totals, cb_span_str(*key), (uint64_t)value);
     }
+    json_int_t finished = json_integer_value(json_object_get(o->total, "finished_per_min"));
+    dashboard_history_add_low(&o->of_totals, cb_span_str(FINISHED_LOW), (uint64_t)finished);
     for (size_t i = 0; i < o->tubes.n; i++) {
         const struct wire_tube_row *t = &o->tubes.rows[i];
+        dashboard_history_add_low(&o->of_finished_lows, t->name, diagnosis_finished(t));
         dashboard_history_add(&o->of_tubes, t->name, t->ready);
         dashboard_history_add(&o->of_finished, t->name, diagnosis_finished(t));
         dashboard_history_add(&o->of_failures, t->name, t->flow.failures);
     }
     dashboard_times_sample(&o->times, (int64_t)(o->read_ns / CB_NS_PER_S), o->tubes.rows,
                            o->tubes.n);
-    dashboard_events_sample(&o->events, (int64_t)(o->read_ns / CB_NS_PER_MS), o->tubes.rows,
+    dashboard_events_sample(&o->events, (int64_t)(o->listed_ns / CB_NS_PER_MS), o->tubes.rows,
                             o->tubes.n);
 }
 
@@ -257,15 +278,9 @@ static void refresh(struct dashboard_overview *o)
 
 static void probe(struct dashboard_overview *o)
 {
-    bool has_leader = dashboard_probe_leader(&o->events, o->queue->leader, cb_buf_span(&o->error));
-    if (has_leader && cb_buf_len(&o->error) > 0) { /* the error may be older than this leader */
+    if (dashboard_probe_leader(&o->events, o->queue->leader, cb_buf_span(&o->error))) {
         refresh(o);
         (void)dashboard_probe_leader(&o->events, o->queue->leader, cb_buf_span(&o->error));
-    }
-    uint64_t began_ns = now_ns();
-    if (!o->events.is_down && began_ns >= o->listing_due_ns) {
-        dashboard_probe_failures(&o->events, o->queue);
-        o->listing_due_ns = now_ns() + cb_min(REUSE_FACTOR * (now_ns() - began_ns), REUSE_MAX_NS);
     }
     o->probe_due_ns = now_ns() + PROBE_NS;
 }
@@ -301,6 +316,8 @@ history_json(const struct dashboard_overview *o, const struct wire_tube_row *con
     for (const char *const *key = graphed_totals; *key != NULL; key++) {
         ctl_json_set(totals, *key, dashboard_history_json(&o->of_totals, cb_span_str(*key)));
     }
+    ctl_json_set(totals, FINISHED_LOW,
+                 dashboard_history_json(&o->of_totals, cb_span_str(FINISHED_LOW)));
     set_times(totals, o, cb_span_str(""));
     for (size_t i = 0; i < n; i++) {
         struct cb_span name = shown[i]->name;
@@ -316,6 +333,7 @@ static json_t *tube_history_json(const struct dashboard_overview *o, struct cb_s
     json_t *history =
         json_pack("{s:o,s:o}", "finished_per_min", dashboard_history_json(&o->of_finished, tube),
                   "failures_per_min", dashboard_history_json(&o->of_failures, tube));
+    ctl_json_set(history, FINISHED_LOW, dashboard_history_json(&o->of_finished_lows, tube));
     set_times(history, o, tube);
     return history;
 }
@@ -360,6 +378,41 @@ static void set_schedules(json_t *answer, const char *key, const struct dashboar
     }
 }
 
+static bool has_paused_group(const struct wire_tube_row *t, CB_UNUSED const void *unused)
+{
+    return t->groups.paused > 0;
+}
+
+static void set_paused_groups(json_t *answer, const struct ctl_tubes *tubes)
+{
+    const struct wire_tube_row *first = NULL;
+    size_t n = ctl_tubes_first(tubes, CTL_BY_NAME, has_paused_group, NULL, &first, 1);
+    if (n > 0) {
+        ctl_json_set(answer, "tubes_with_paused_groups",
+                     json_pack("{s:o,s:I}", "first", ctl_json_any_text(first->name), "count",
+                               (json_int_t)n));
+    }
+}
+
+static void set_tubes(json_t *answer,
+                      const struct dashboard_overview *o,
+                      const struct dashboard_overview_query *query)
+{
+    size_t from = cb_min(query->from, o->tubes.n);
+    const struct wire_tube_row **rows = cb_calloc(from + TUBES_SHOWN, sizeof(void *));
+    size_t matches = ctl_tubes_first(
+        &o->tubes, query->order == CTL_BY_FAILED ? CTL_BY_FAILED_ANYWHERE : query->order, is_listed,
+        query->filter, rows, from + TUBES_SHOWN);
+    size_t n = cb_min(cb_excess(matches, from), TUBES_SHOWN);
+    ctl_json_set(answer, "tubes", rows_json(rows + from, n));
+    ctl_json_set_number(answer, "matches", matches);
+    ctl_json_set_number(answer, "next", from + n < matches ? from + n : 0);
+    if (query->wants_history && o->is_shared) {
+        ctl_json_set(answer, "history", history_json(o, rows + from, n));
+    }
+    cb_free(rows);
+}
+
 json_t *dashboard_overview_json(struct dashboard_overview *o,
                                 const struct dashboard_overview_query *query)
 {
@@ -371,11 +424,13 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
         return NULL;
     }
     const struct wire_tube_row *chosen = ctl_tubes_find(&o->tubes, cb_span_str(query->tube));
-    const struct wire_tube_row *rows[TUBES_SHOWN];
+    const struct wire_tube_row *rows[CONCERNS_SHOWN];
     json_t *answer = json_pack("{s:O,s:O}", "total", o->total, "cluster", o->cluster);
     ctl_json_set(answer, "chosen", chosen != NULL ? tube_json(chosen) : json_null());
     ctl_json_set_number(answer, "read_ms", o->read_ns / CB_NS_PER_MS);
     ctl_json_set(answer, "wall_offset_ms", json_integer(dashboard_wall_offset_ms()));
+    ctl_json_set(answer, "now_ms", json_integer(dashboard_now_ms() + dashboard_wall_offset_ms()));
+    set_paused_groups(answer, &o->tubes);
     set_schedules(answer, "blocked_schedules", &o->blocked_schedules);
     set_schedules(answer, "failed_schedules", &o->failed_schedules);
     size_t n =
@@ -384,14 +439,7 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
     ctl_json_set_number(answer, "more_concerns", cb_excess(n, CONCERNS_SHOWN));
     size_t troubles = n > CONCERNS_SHOWN ? count_troubles(&o->tubes) : 0;
     ctl_json_set_number(answer, "more_troubles", cb_excess(troubles, CONCERNS_SHOWN));
-    n = ctl_tubes_first(&o->tubes,
-                        query->order == CTL_BY_FAILED ? CTL_BY_FAILED_ANYWHERE : query->order,
-                        is_listed, query->filter, rows, TUBES_SHOWN);
-    ctl_json_set(answer, "tubes", rows_json(rows, cb_min(n, TUBES_SHOWN)));
-    ctl_json_set_number(answer, "matches", n);
-    if (query->wants_history && o->is_shared) {
-        ctl_json_set(answer, "history", history_json(o, rows, cb_min(n, TUBES_SHOWN)));
-    }
+    set_tubes(answer, o, query);
     if (chosen != NULL && o->is_shared) {
         ctl_json_set(answer, "chosen_history", tube_history_json(o, chosen->name));
     }

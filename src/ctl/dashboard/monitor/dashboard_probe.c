@@ -4,9 +4,6 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_status.h"
 
-#define PAGES_MAX 5        /* limits the failed jobs that are listed, and the retrying ones */
-#define START_PAGES_MAX 50 /* limits them in the search for an event's start, which is made once */
-
 int64_t dashboard_now_ms(void)
 {
     return (int64_t)(cb_clock_boottime_ns(cb_clock_system()) / CB_NS_PER_MS);
@@ -104,58 +101,5 @@ bool dashboard_probe_leader(struct dashboard_events *all,
     probe.text = (const char *)text.base;
     dashboard_events_probe(all, dashboard_now_ms(), &probe);
     cb_buf_fini(&text);
-    return has_leader;
-}
-
-/* Appends a struct dashboard_failure for each of the newest jobs. */
-static bool list_failures(struct ctl_queue *q,
-                          struct wire_job_query query,
-                          const struct dashboard_failures *f,
-                          struct cb_buf *jobs,
-                          bool *is_complete)
-{
-    struct wire_job_page page = {0};
-    bool ok = true, wants_more = true;
-    unsigned most = f->is_dated ? PAGES_MAX : START_PAGES_MAX;
-    query.order = WIRE_ORDER_NEWEST;
-    for (unsigned n = 1; ok && wants_more && n <= most; n++) {
-        bool has_recent = false;
-        ok = ctl_queue_page(q, query, WIRE_PAGE_ROWS_MAX, &page);
-        int64_t now_ms = dashboard_now_ms();
-        for (uint32_t i = 0; ok && i < page.n_jobs; i++) {
-            const struct dashboard_failure job = {now_ms - (int64_t)page.jobs[i].cause_ago_ms,
-                                                  page.jobs[i].id,
-                                                  query.condition == CB_CONDITION_FAILED};
-            cb_buf_append(jobs, &job, page.jobs[i].cause_ago_ms != 0 ? sizeof(job) : 0);
-            has_recent |= page.jobs[i].cause_ago_ms != 0 && job.at_ms >= f->earliest_ms;
-        }
-        query.from = page.next;
-        wants_more = query.from != 0 && (n < PAGES_MAX || has_recent || page.n_jobs == 0);
-    }
-    *is_complete = *is_complete && !wants_more;
-    wire_job_page_fini(&page);
-    return ok;
-}
-
-void dashboard_probe_failures(struct dashboard_events *all, struct ctl_queue *q)
-{
-    struct dashboard_event *e = dashboard_events_undated(all);
-    if (e == NULL) {
-        return;
-    }
-    struct wire_job_query failed = ctl_queue_query(e->name), retrying = failed;
-    struct cb_buf jobs = CB_BUF_NULL;
-    bool is_complete = true;
-    failed.condition = CB_CONDITION_FAILED;
-    retrying.condition = CB_CONDITION_RETRYING;
-    int64_t began_ms = dashboard_now_ms();
-    if (list_failures(q, failed, &e->failures, &jobs, &is_complete) &&
-        list_failures(q, retrying, &e->failures, &jobs, &is_complete)) {
-        dashboard_failures_date(&e->failures, began_ms,
-                                (struct dashboard_failure *)(void *)jobs.base,
-                                cb_buf_len(&jobs) / sizeof(struct dashboard_failure), is_complete);
-    }
-    e->failures.listed_ms = began_ms; /* after an error, the other events get their turn first */
-    cb_buf_clear(q->error);
-    cb_buf_fini(&jobs);
+    return has_leader && (!serves || error.len > 0);
 }

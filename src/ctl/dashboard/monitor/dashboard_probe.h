@@ -14,12 +14,11 @@ int64_t dashboard_now_ms(void);
 /* Returns what makes a Unix time of that. Selections by time use the same wall clock. */
 int64_t dashboard_wall_offset_ms(void);
 
-/* Returns whether a leader has replied. A leader that does not list the tubes is an outage too, so
- * `error` is that of the last sample, and empty if it succeeded. */
+/* A leader that does not list the tubes is an outage too, so `error` is that of the last sample,
+ * and empty if it succeeded. Returns true if a new sample would tell more: a leader exists, but
+ * that error may be older, or `leader` is still connected to another member. */
 bool dashboard_probe_leader(struct dashboard_events *all,
                             struct ctl_leader *leader,
                             struct cb_span error);
-/* Lists the failed and retrying jobs of at most one event. */
-void dashboard_probe_failures(struct dashboard_events *all, struct ctl_queue *q);
 
 #endif

@@ -3,6 +3,8 @@
 #include <inttypes.h>
 
 #include "common/base/cb_extras.h"
+#include "common/base/cb_namespace.h"
+#include "common/base/cb_step.h"
 #include "common/base/cb_tube_name.h"
 #include "common/sys/cb_clock.h"
 #include "common/sys/cb_log.h"
@@ -28,7 +30,7 @@
 static json_t *get_overview(struct ctl_queue *q, const struct dashboard_args *a)
 {
     const struct dashboard_overview_query query = {a->tube, a->filter, (enum ctl_tube_order)a->sort,
-                                                   a->wants_history};
+                                                   a->from, a->wants_history};
     json_t *answer = dashboard_overview_json(a->overview, &query);
     if (answer != NULL) {
         ctl_json_set(answer, "namespace", json_pack("s?", q->targets->ns));
@@ -105,8 +107,7 @@ static json_t *get_workers(struct ctl_queue *q, const struct dashboard_args *a)
 
 static json_t *get_namespaces(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    (void)a;
-    return ctl_usage_json(q->leader, q->targets->ns, NAMESPACES_SHOWN);
+    return ctl_usage_json(q->leader, q->targets->ns, a->wants_all ? UINT32_MAX : NAMESPACES_SHOWN);
 }
 
 /* ---- changing ---- */
@@ -176,49 +177,114 @@ static json_t *post_pause_group(struct ctl_queue *q, const struct dashboard_args
     return json_pack("{s:o}", "warnings", list);
 }
 
+/* ---- what the log says of an action ---- */
+
+static const char *arg(const struct http_request *r, const char *name, const char *otherwise)
+{
+    const char *value = http_request_query(r, name);
+    return value != NULL ? value : otherwise;
+}
+
+static struct path log_job(const struct dashboard_args *a)
+{
+    return files_path("job=%" PRIu64, a->id);
+}
+
+static struct path log_move(const struct dashboard_args *a)
+{
+    const struct http_request *r = a->call->request;
+    return files_path(
+        "job=%" PRIu64 " to=%s priority=%s at_ms=%s", a->id, cb_log_quote(arg(r, "to", "")).text,
+        cb_log_quote(arg(r, "priority", "")).text, cb_log_quote(arg(r, "at_ms", "")).text);
+}
+
+static struct path log_list(const struct dashboard_args *a)
+{
+    return dashboard_selection_describe(a->list);
+}
+
+static struct path log_tube(const struct dashboard_args *a)
+{
+    return files_path("tube=%s", a->tube);
+}
+
+static struct path log_pause(const struct dashboard_args *a)
+{
+    return files_path("tube=%s seconds=%" PRIu32, a->tube, a->seconds);
+}
+
+static struct path log_group_pause(const struct dashboard_args *a)
+{
+    return files_path("tube=%s group=%s seconds=%" PRIu32, a->tube, cb_log_quote(a->group).text,
+                      a->seconds);
+}
+
+static struct path log_schedule(const struct dashboard_args *a)
+{
+    return files_path("schedule=%s", a->schedule);
+}
+
 /* ---- requests ---- */
+
+enum tube_rule {
+    TUBE_UNCHECKED,
+    TUBE_REQUIRED,
+    TUBE_OPTIONAL,
+    TUBE_OR_CONDITION, /* only failed and retrying jobs can be listed across tubes */
+};
 
 static const struct route {
     const char *method, *name;
     json_t *(*answer)(struct ctl_queue *q, const struct dashboard_args *a); /* NULL: see q->error */
-    bool needs_tube;
+    enum tube_rule tube;
     enum cb_op op;
-    bool spares_planned, needs_schedule;
+    struct path (*log)(const struct dashboard_args *a); /* every action has it */
+    bool is_count;
+    bool spares_planned, needs_schedule, needs_group;
+    bool takes_period;     /* also without a condition */
+    bool takes_whole_tube; /* so it refuses a narrower selection */
 } routes[] = {
-    {"GET", "overview", get_overview, .needs_tube = false},
-    {"GET", "outage", get_outage, .needs_tube = false},
-    {"GET", "events", get_events, .needs_tube = false},
-    {"GET", "jobs", dashboard_get_jobs, .needs_tube = true},
-    {"GET", "unfinished", dashboard_get_unfinished, .needs_tube = true},
-    {"GET", "job", dashboard_get_job, .needs_tube = false},
-    {"GET", "failures", dashboard_get_failures, .needs_tube = true},
-    {"GET", "finished", dashboard_get_finished, .needs_tube = true},
-    {"GET", "policy", get_policy, .needs_tube = true},
-    {"GET", "groups", get_groups, .needs_tube = true},
-    {"GET", "schedules", dashboard_get_schedules, .needs_tube = false},
-    {"GET", "workers", get_workers, .needs_tube = true},
-    {"GET", "namespaces", get_namespaces, .needs_tube = false},
-    {"GET", "count", dashboard_get_count, .needs_tube = true, .op = CB_OP_JOB_DELETE},
-    {"GET", "redrive-count", dashboard_get_count, .needs_tube = true, .op = CB_OP_REDRIVE},
-    {"GET", "retry-count", dashboard_get_count, true, CB_OP_REDRIVE, .spares_planned = true},
-    {"GET", "bury-count", dashboard_get_count, true, CB_OP_JOB_BURY, .spares_planned = true},
-    {"GET", "move-caveats", get_move_caveats, .needs_tube = true, .op = CB_OP_JOB_MOVE},
-    {"POST", "retry", dashboard_post_batch, .op = CB_OP_REDRIVE},
-    {"POST", "bury", dashboard_post_batch, .op = CB_OP_JOB_BURY},
-    {"POST", "take", post_take, .needs_tube = false},
-    {"POST", "delete", post_job, .op = CB_OP_JOB_DELETE},
-    {"POST", "kick", post_job, .op = CB_OP_JOB_KICK},
-    {"POST", "move", post_job, .op = CB_OP_JOB_MOVE},
-    {"POST", "kick-buried", post_kick_buried, .needs_tube = true},
-    {"POST", "pause", post_pause, .needs_tube = true},
-    {"POST", "pause-group", post_pause_group, .needs_tube = true},
-    {"POST", "clear", dashboard_post_batch, .op = CB_OP_JOB_DELETE},
-    {"POST", "redrive", dashboard_post_batch, .op = CB_OP_REDRIVE},
-    {"POST", "redrive-job", post_job, .op = CB_OP_REDRIVE},
-    {"POST", "run-schedule", dashboard_post_run_schedule, .needs_tube = true,
+    {"GET", "overview", get_overview, .tube = TUBE_UNCHECKED},
+    {"GET", "outage", get_outage, .tube = TUBE_UNCHECKED},
+    {"GET", "events", get_events, .tube = TUBE_UNCHECKED},
+    {"GET", "jobs", dashboard_get_jobs, .tube = TUBE_OR_CONDITION},
+    {"GET", "unfinished", dashboard_get_unfinished, .tube = TUBE_OPTIONAL},
+    {"GET", "job", dashboard_get_job, .tube = TUBE_UNCHECKED},
+    {"GET", "failures", dashboard_get_failures, TUBE_OPTIONAL, .takes_period = true},
+    {"GET", "failure-times", dashboard_get_failure_times, TUBE_OPTIONAL, .takes_period = true},
+    {"GET", "finished", dashboard_get_finished, TUBE_OPTIONAL, .takes_period = true},
+    {"GET", "policy", get_policy, .tube = TUBE_REQUIRED},
+    {"GET", "groups", get_groups, .tube = TUBE_REQUIRED},
+    {"GET", "schedules", dashboard_get_schedules, .tube = TUBE_UNCHECKED},
+    {"GET", "workers", get_workers, .tube = TUBE_OPTIONAL},
+    {"GET", "namespaces", get_namespaces, .tube = TUBE_UNCHECKED},
+    {"GET", "count", dashboard_get_count, TUBE_REQUIRED, CB_OP_JOB_DELETE, .is_count = true},
+    {"GET", "redrive-count", dashboard_get_count, TUBE_REQUIRED, CB_OP_REDRIVE, .is_count = true},
+    {"GET", "retry-count", dashboard_get_count, TUBE_OR_CONDITION, CB_OP_REDRIVE, .is_count = true,
+     .spares_planned = true},
+    {"GET", "bury-count", dashboard_get_count, TUBE_OR_CONDITION, CB_OP_JOB_BURY, .is_count = true,
+     .spares_planned = true},
+    {"GET", "move-caveats", get_move_caveats, TUBE_REQUIRED, .op = CB_OP_JOB_MOVE},
+    {"POST", "retry", dashboard_post_batch, .op = CB_OP_REDRIVE, .log = log_list},
+    {"POST", "bury", dashboard_post_batch, .op = CB_OP_JOB_BURY, .log = log_list},
+    {"POST", "take", post_take, .log = log_job},
+    {"POST", "delete", post_job, .op = CB_OP_JOB_DELETE, .log = log_job},
+    {"POST", "kick", post_job, .op = CB_OP_JOB_KICK, .log = log_job},
+    {"POST", "move", post_job, .op = CB_OP_JOB_MOVE, .log = log_move},
+    {"POST", "kick-buried", post_kick_buried, TUBE_REQUIRED, .log = log_tube,
+     .takes_whole_tube = true},
+    {"POST", "pause", post_pause, TUBE_REQUIRED, .log = log_pause},
+    {"POST", "pause-group", post_pause_group, TUBE_REQUIRED, .log = log_group_pause,
+     .needs_group = true},
+    {"POST", "clear", dashboard_post_batch, .op = CB_OP_JOB_DELETE, .log = log_list},
+    {"POST", "redrive", dashboard_post_batch, .op = CB_OP_REDRIVE, .log = log_list},
+    {"POST", "redrive-job", post_job, .op = CB_OP_REDRIVE, .log = log_job},
+    {"POST", "run-schedule", dashboard_post_run_schedule, TUBE_REQUIRED, .log = log_schedule,
      .needs_schedule = true},
-    {"POST", "pause-schedule", dashboard_post_pause_schedule, .needs_schedule = true},
-    {"POST", "resume-schedule", dashboard_post_resume_schedule, .needs_schedule = true},
+    {"POST", "pause-schedule", dashboard_post_pause_schedule, .log = log_schedule,
+     .needs_schedule = true},
+    {"POST", "resume-schedule", dashboard_post_resume_schedule, .log = log_schedule,
+     .needs_schedule = true},
 };
 
 static const struct route *find_route(const struct dashboard_call *call)
@@ -230,12 +296,6 @@ static const struct route *find_route(const struct dashboard_call *call)
         }
     }
     return NULL;
-}
-
-static const char *arg(const struct http_request *r, const char *name, const char *otherwise)
-{
-    const char *value = http_request_query(r, name);
-    return value != NULL ? value : otherwise;
 }
 
 static const char *optional_arg(const struct http_request *r, const char *name)
@@ -253,6 +313,8 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
         return CB_FAIL(error, "give the period as since_ms and until_ms, in Unix milliseconds");
     }
     a->wants_history = http_request_query(r, "history") != NULL;
+    a->wants_all = http_request_query(r, "all") != NULL;
+    a->contains = http_request_query(r, "contains");
     a->allows_partial = http_request_query(r, "partial") != NULL;
     a->tube = arg(r, "tube", "");
     a->filter = arg(r, "filter", "");
@@ -280,25 +342,42 @@ static bool read_args(const struct http_request *r, struct dashboard_args *a, st
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
 }
 
+/* The tool's message has this host's zone, and advises a delay, which the route lacks. */
+static bool check_due_time(uint64_t at_ms, struct cb_buf *error)
+{
+    return at_ms >= cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_MS ||
+           CB_FAIL(error, "the due time is in the past");
+}
+
+static bool check_destination(const char *tube, struct cb_buf *error)
+{
+    const struct cb_span name = cb_span_str(tube);
+    return ctl_text_check_tube(tube, error) &&
+           (!cb_span_eq(cb_namespace_strip(cb_namespace_of(name), name),
+                        cb_span_str(CB_ERRORS_TUBE)) ||
+            CB_FAIL(error, "the tube %s is only for error texts", tube));
+}
+
 /* The page sends a Unix time, so the zones of the browser and this host need not agree. */
 static bool read_move(const struct http_request *r, struct dashboard_args *a, struct cb_buf *error)
 {
     const char *at = optional_arg(r, "at_ms"), *priority = optional_arg(r, "priority");
     uint64_t at_ms;
     a->to = optional_arg(r, "to");
-    return (at == NULL || (ctl_text_read_number(at, "a time", &at_ms, error) &&
-                           jobs_move_set_time(a->move, at_ms, error))) &&
+    return (at == NULL ||
+            (ctl_text_read_number(at, "a time", &at_ms, error) && check_due_time(at_ms, error) &&
+             jobs_move_set_time(a->move, at_ms, error))) &&
            (priority == NULL || jobs_move_set_priority(a->move, priority, error)) &&
-           (a->to == NULL || ctl_text_check_tube(a->to, error));
+           (a->to == NULL || check_destination(a->to, error));
 }
 
-static bool spans_tubes(const struct route *route, const struct dashboard_args *a)
+static bool
+check_tube(const struct route *route, const struct dashboard_args *a, struct cb_buf *error)
 {
-    return a->tube[0] == '\0' &&
-           (route->answer == get_workers || route->answer == dashboard_get_failures ||
-            route->answer == dashboard_get_finished || route->answer == dashboard_get_unfinished ||
-            ((route->answer == dashboard_get_jobs || route->spares_planned) &&
-             a->condition != CB_CONDITION_NONE));
+    bool may_be_empty = route->tube == TUBE_OPTIONAL ||
+                        (route->tube == TUBE_OR_CONDITION && a->condition != CB_CONDITION_NONE);
+    return route->tube == TUBE_UNCHECKED || (may_be_empty && a->tube[0] == '\0') ||
+           ctl_text_check_tube(a->tube, error);
 }
 
 static bool is_action(const struct route *route)
@@ -312,39 +391,14 @@ static bool ignores_selection(const struct route *route, const struct dashboard_
     bool is_narrow = a->grep != NULL || a->group != NULL || a->schedule != NULL || a->kind != 0 ||
                      a->condition == CB_CONDITION_RETRYING;
     return (is_action(route) && ctl_period_is_set(a->period)) ||
-           (route->answer == post_kick_buried && is_narrow);
+           (route->takes_whole_tube && is_narrow);
 }
 
 /* Counting takes memory, and could displace the list that an admin is about to confirm. */
 bool dashboard_api_needs_admin(const struct dashboard_call *call)
 {
     const struct route *route = find_route(call);
-    return route != NULL && (is_action(route) || route->answer == dashboard_get_count);
-}
-
-static struct path describe_target(const struct route *route, const struct dashboard_args *a)
-{
-    if (route->answer == dashboard_post_batch) {
-        return dashboard_selection_describe(a->list);
-    }
-    if (route->needs_schedule) {
-        return files_path("schedule=%s", a->schedule);
-    }
-    if (route->answer == post_pause_group) {
-        return files_path("tube=%s group=%s seconds=%" PRIu32, a->tube, cb_log_quote(a->group).text,
-                          a->seconds);
-    }
-    if (a->move != NULL) {
-        const struct http_request *r = a->call->request;
-        return files_path("job=%" PRIu64 " to=%s priority=%s at_ms=%s", a->id,
-                          cb_log_quote(arg(r, "to", "")).text,
-                          cb_log_quote(arg(r, "priority", "")).text,
-                          cb_log_quote(arg(r, "at_ms", "")).text);
-    }
-    if (route->answer == post_pause) {
-        return files_path("tube=%s seconds=%" PRIu32, a->tube, a->seconds);
-    }
-    return route->needs_tube ? files_path("tube=%s", a->tube) : files_path("job=%" PRIu64, a->id);
+    return route != NULL && (is_action(route) || route->is_count);
 }
 
 static json_t *
@@ -355,6 +409,9 @@ run_route(struct ctl_queue *q, const struct route *route, const struct dashboard
     q->list_until_ns = may_stop ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
     json_t *answer = route->answer(q, a);
     q->list_until_ns = 0;
+    if (is_action(route)) {
+        a->overview->schedules_valid_until_ns = 0;
+    }
     /* An open connection would keep the tube that it uses alive, and not outlast its proxy. */
     beanstalk_close(&q->proxy);
     return answer;
@@ -366,7 +423,7 @@ run_logged(struct ctl_queue *q, const struct route *route, const struct dashboar
 {
     const struct cb_log_value user = cb_log_quote(a->call->user);
     if (!cb_log_always(CB_LOG_INFO, "dashboard.action", "user=%s action=%s %s", user.text,
-                       route->name, describe_target(route, a).text)) {
+                       route->name, route->log(a).text)) {
         cb_buf_append_str(q->error, "the dashboard cannot write its log, so nothing was changed");
         return NULL;
     }
@@ -397,8 +454,7 @@ static unsigned answer_call(struct dashboard_args *a, struct jobs_move *move, st
     }
     a->move = route->op == CB_OP_JOB_MOVE ? move : NULL;
     if (!read_args(a->call->request, a, body) ||
-        (a->move != NULL && !read_move(a->call->request, a, body)) ||
-        (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body))) {
+        (a->move != NULL && !read_move(a->call->request, a, body)) || !check_tube(route, a, body)) {
         return 400;
     }
     if (ignores_selection(route, a)) {
@@ -408,13 +464,12 @@ static unsigned answer_call(struct dashboard_args *a, struct jobs_move *move, st
                       route->name);
         return 400;
     }
-    if (ctl_period_is_set(a->period) && a->condition == CB_CONDITION_NONE &&
-        route->answer != dashboard_get_finished && route->answer != dashboard_get_failures) {
+    if (ctl_period_is_set(a->period) && a->condition == CB_CONDITION_NONE && !route->takes_period) {
         cb_buf_append_str(body, "since_ms and until_ms select by the time of the last failure; "
                                 "add condition=failed or condition=retrying");
         return 400;
     }
-    if (route->answer == post_pause_group && a->group == NULL) {
+    if (route->needs_group && a->group == NULL) {
         cb_buf_append_str(body, "the request has no group");
         return 400;
     }
@@ -425,6 +480,7 @@ static unsigned answer_call(struct dashboard_args *a, struct jobs_move *move, st
     }
     a->op = route->op;
     a->spares_planned = route->spares_planned;
+    CB_ASSERT(is_action(route) == (route->log != NULL));
     bool is_logged = a->overview->is_shared && is_action(route);
     json_t *answer = is_logged ? run_logged(q, route, a) : run_route(q, route, a);
     if (answer == NULL) {

@@ -26,8 +26,9 @@ struct dashboard_args {
     struct dashboard_overview *overview;
     enum cb_op op;       /* that the route counts or applies */
     bool spares_planned; /* as in struct ctl_action */
-    bool wants_history, allows_partial;
+    bool wants_history, wants_all, allows_partial;
     const char *tube, *filter;
+    const char *contains; /* a part of a schedule's name */
     const char *grep, *group, *schedule;
     bool is_search; /* `grep` also matches as --where does */
     uint32_t state, condition, order, sort, seconds;

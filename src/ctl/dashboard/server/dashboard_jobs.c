@@ -1,7 +1,10 @@
 #include "ctl/dashboard/server/dashboard_jobs.h"
 
+#include <inttypes.h>
+
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
+#include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/dashboard/server/dashboard_kind.h"
 #include "ctl/jobs/ctl_failure.h"
@@ -13,6 +16,7 @@
 
 #define JOBS_SHOWN 25
 #define FAILURES_MAX 1000 /* of one request */
+#define TIMES_MAX 20000   /* limits the jobs that one request counts by time */
 #define PREVIEW_BYTES 200
 #define BODY_BYTES 65536 /* more makes a browser slow; 'coolbeans show' has it all */
 
@@ -79,6 +83,7 @@ static void add_job(void *data, const struct wire_job_row *job)
 {
     const struct listing *l = data;
     json_t *row = with_preview(job_json(job, PREVIEW_BYTES), job->body, job->size);
+    ctl_json_set_number(row, "now_ms", l->args->overview->queue->page_ms);
     if (ctl_period_is_set(l->args->period)) {
         ctl_json_set_number(row, "failed_ms",
                             cb_excess(l->args->overview->queue->page_ms, job->cause_ago_ms));
@@ -144,6 +149,43 @@ json_t *dashboard_get_failures(struct ctl_queue *q, const struct dashboard_args 
     failed.order = WIRE_ORDER_NEWEST;
     failed.condition = condition_of_kinds(a);
     return list_jobs(q, &failed, CTL_BODY_FAILURE_BYTES, FAILURES_MAX, add_failure);
+}
+
+struct failure_times {
+    struct ctl_queue *queue;
+    json_t *seconds;
+};
+
+static void add_failure_time(void *data, const struct wire_job_row *job)
+{
+    const struct failure_times *t = data;
+    if (job->cause_ago_ms == 0) {
+        t->queue->undated++;
+        return;
+    }
+    char key[24];
+    (void)snprintf(key, sizeof(key), "%" PRIu64,
+                   cb_excess(t->queue->page_ms, job->cause_ago_ms) / 1000);
+    ctl_json_set(t->seconds, key,
+                 json_integer(json_integer_value(json_object_get(t->seconds, key)) + 1));
+}
+
+json_t *dashboard_get_failure_times(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    struct failure_times t = {q, json_object()};
+    struct ctl_selection s = dashboard_selection(a);
+    s.condition = condition_of_kinds(a);
+    struct wire_job_query query = ctl_selection_query(&s);
+    query.from = a->from;
+    query.order = WIRE_ORDER_NEWEST;
+    q->undated = 0;
+    json_t *answer = NULL;
+    if (ctl_queue_grep(q, &query, &s.filter, TIMES_MAX, add_failure_time, &t)) {
+        answer = json_pack("{s:O,s:I,s:I}", "seconds", t.seconds, "next", (json_int_t)query.from,
+                           "skipped_unknown_time", (json_int_t)q->undated);
+    }
+    json_decref(t.seconds);
+    return answer;
 }
 
 static void add_unfinished(void *data, const struct wire_job_row *job)
@@ -259,6 +301,7 @@ json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a)
     struct ctl_history *h = ctl_queue_history(q);
     struct ctl_job job;
     bool exists = jobs_read(q, a->id, true, &job);
+    uint64_t now_ms = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_MS;
     if (exists ? !ctl_queue_holder(q, &job) : !q->is_missing) {
         return NULL;
     }
@@ -270,6 +313,7 @@ json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a)
     cb_buf_clear(q->error);
     json_t *answer = exists ? existing_json(q, &job, r)
                             : with_body(ctl_record_json(r, BODY_BYTES), r->body, r->size);
+    ctl_json_set_number(answer, "now_ms", now_ms);
     if (r != NULL) {
         ctl_json_set(answer, "may_lack_steps",
                      json_boolean(r->put_ms < ctl_history_coverage(h)->since_ms));

@@ -19,6 +19,8 @@ uint64_t dashboard_job_fingerprint(const struct wire_job_row *job);
 /* Lists failed or retrying jobs briefly, for the page to count. Each has two kinds: the jobs of one
  * kind belong to the same tube, and have the same type and a similar error, or the same group. */
 json_t *dashboard_get_failures(struct ctl_queue *q, const struct dashboard_args *a);
+/* Counts failed or retrying jobs by the Unix second of their last failure. */
+json_t *dashboard_get_failure_times(struct ctl_queue *q, const struct dashboard_args *a);
 
 /* Returns a filter for the jobs that a request's list shows. It borrows `a`. */
 struct ctl_selection dashboard_selection(const struct dashboard_args *a);

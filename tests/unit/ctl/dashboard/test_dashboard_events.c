@@ -1,5 +1,5 @@
 /* Proves how probes and samples become events: flaps merge, nobody pushes the others out, unknown
- * times are marked, and an event of failures spans exactly their burst. */
+ * times are marked, and an event of failures has the period of the node's surge. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,6 @@
 
 #include <cmocka.h>
 
-#include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
 #include "ctl/dashboard/monitor/dashboard_events.h"
 
@@ -18,8 +17,6 @@
 
 static struct dashboard_events all;
 static json_t *listed;
-static struct dashboard_failure jobs[1000];
-static size_t n_jobs;
 
 static int reset(void **state)
 {
@@ -27,7 +24,6 @@ static int reset(void **state)
     memset(&all, 0, sizeof(all));
     json_decref(listed);
     listed = NULL;
-    n_jobs = 0;
     return 0;
 }
 
@@ -338,288 +334,108 @@ static void an_unhealthy_member_is_an_event(void **state)
     assert_non_null(strstr(json_string_value(field(2, "text")), "DOWN"));
 }
 
+static void check_span(size_t i, int64_t start_ms, int64_t end_ms)
+{
+    json_t *span = json_array_get(field(0, "spans"), i);
+    assert_int_equal(json_integer_value(json_object_get(span, "start_ms")), start_ms);
+    assert_int_equal(json_integer_value(json_object_get(span, "end_ms")), end_ms);
+}
+
+static void a_merged_event_lists_its_latest_spans(void **state)
+{
+    (void)state;
+    probes(0, 10 * S, "a", 1);
+    for (int64_t i = 0; i < DASHBOARD_SPANS_MAX + 2; i++) {
+        probes(i * MIN + 12 * S, i * MIN + 34 * S, NULL, 0);
+        probes(i * MIN + 36 * S, i * MIN + 70 * S, "a", 1);
+        assert_int_equal(list(""), 1);
+        check_span(json_array_size(field(0, "spans")) - 1, i * MIN + 10 * S, i * MIN + 36 * S);
+    }
+    assert_int_equal(json_array_size(field(0, "spans")), DASHBOARD_SPANS_MAX);
+    check_span(0, 2 * MIN + 10 * S, 2 * MIN + 36 * S);
+}
+
+static void a_paused_group_is_an_event(void **state)
+{
+    (void)state;
+    sample(0, (struct wire_tube_row){.name = cb_span_str("a"), .groups.paused = 1});
+    calm(MIN);
+    assert_int_equal(list("a"), 1);
+    check_event(0, "group_pause", 0, MIN);
+}
+
 /* ---- failures ---- */
 
-static void fail_jobs(int64_t from_ms, int64_t every_ms, int n)
+static json_t *selected(const char *key)
 {
-    for (int i = 0; i < n; i++) {
-        jobs[n_jobs] = (struct dashboard_failure){from_ms + i * every_ms, n_jobs + 1, true};
-        n_jobs++;
-    }
-}
-
-/* Counts the jobs that failed in the `window_ms` before `now_ms`. */
-static uint32_t count_jobs(int64_t now_ms, int64_t window_ms)
-{
-    uint32_t n = 0;
-    for (size_t i = 0; i < n_jobs; i++) {
-        n += jobs[i].at_ms <= now_ms && jobs[i].at_ms > now_ms - window_ms;
-    }
-    return n;
-}
-
-/* Takes a sample whose diagnosis covers the time since HOUR, and lists the jobs. */
-static void date(int64_t now_ms, bool is_complete)
-{
-    sample(now_ms, (struct wire_tube_row){.name = cb_span_str("mail"),
-                                          .flow.failures = count_jobs(now_ms, MIN),
-                                          .progress = {.unusual_failures = 5,
-                                                       .unusual_ms = (uint64_t)(now_ms - HOUR)}});
-    assert_non_null(dashboard_events_undated(&all));
-    dashboard_failures_date(&dashboard_events_undated(&all)->failures, now_ms, jobs, n_jobs,
-                            is_complete);
-    assert_int_equal(list(""), 1);
-}
-
-static void failures_span_their_bursts(void **state)
-{
-    (void)state;
-    fail_jobs(0, S, 50);              /* an earlier incident */
-    fail_jobs(HOUR + 10 * S, S, 3);   /* single ones within the diagnosis's window */
-    fail_jobs(HOUR + MIN, S / 2, 61); /* the deployment */
-    date(HOUR + 91 * S, true);
-    check_event(0, "failures", HOUR + MIN, -1);
-    fail_jobs(HOUR + 91 * S, S, 3);
-    fail_jobs(HOUR + 3 * MIN, S, 1);
-    date(HOUR + 4 * MIN, true);
-    check_event(0, "failures", HOUR + MIN, HOUR + 93 * S);
-    assert_null(dashboard_events_undated(&all));
-    json_t *selection = field(0, "jobs");
-    assert_in_range(json_integer_value(json_object_get(selection, "since_ms")), HOUR + 56 * S,
-                    HOUR + 59 * S);
-    assert_in_range(json_integer_value(json_object_get(selection, "until_ms")), HOUR + 94 * S,
-                    HOUR + 97 * S);
-
-    n_jobs = 0; /* they were retried */
-    fail_jobs(HOUR + 5 * MIN, S, 1);
-    date(HOUR + 5 * MIN + S, true);
-    check_event(0, "failures", HOUR + MIN, HOUR + 93 * S);
-    fail_jobs(HOUR + 6 * MIN, S, 20);
-    date(HOUR + 390 * S, true);
-    date(HOUR + 7 * MIN, true);
-    calm(HOUR + 8 * MIN);
-    list("");
-    check_event(0, "failures", HOUR + MIN, HOUR + 6 * MIN + 19 * S);
-}
-
-static void rare_failures_are_a_burst_too(void **state)
-{
-    (void)state;
-    fail_jobs(2 * HOUR, S, 1);
-    fail_jobs(20 * HOUR, 5 * MIN, 6);
-    date(20 * HOUR + 26 * MIN, true);
-    check_event(0, "failures", 20 * HOUR, -1);
-}
-
-static void unlisted_failures_stay_in_the_period(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR + MIN, 1, 1000);
-    date(HOUR + 2 * MIN, false);
-    assert_true(json_integer_value(field(0, "start_ms")) <= HOUR);
-}
-
-/* Takes a sample every 30 s. The symptom lasts from `from_ms` to `to_ms`, and covers the time since
- * HOUR. A listing has only the first `n_listed` jobs, and is cut if `cut_ms` is not 0. */
-static void watch(int64_t from_ms, int64_t to_ms, size_t n_listed, int64_t cut_ms)
-{
-    static struct dashboard_failure found[sizeof(jobs) / sizeof(jobs[0])];
-    calm(from_ms - 30 * S);
-    for (int64_t now_ms = from_ms; now_ms <= to_ms; now_ms += 30 * S) {
-        sample(now_ms,
-               (struct wire_tube_row){
-                   .name = cb_span_str("mail"),
-                   .activity = {.window_ms = 5 * MIN, .failures = count_jobs(now_ms, 5 * MIN)},
-                   .flow.failures = count_jobs(now_ms, MIN),
-                   .progress = {.unusual_failures = count_jobs(now_ms, now_ms - HOUR),
-                                .unusual_ms = (uint64_t)(now_ms - HOUR)}});
-        for (int turn = 0; turn < 2 && dashboard_events_undated(&all) != NULL; turn++) {
-            int64_t listed_ms = now_ms + (turn + 1) * 2 * S;
-            size_t n = 0;
-            for (size_t i = 0; i < n_listed; i++) {
-                if (jobs[i].at_ms <= listed_ms && jobs[i].at_ms >= cut_ms) {
-                    found[n++] = jobs[i];
-                }
-            }
-            dashboard_failures_date(&dashboard_events_undated(&all)->failures, listed_ms, found, n,
-                                    cut_ms == 0);
-        }
-    }
-    calm(to_ms + 30 * S);
-}
-
-static void an_older_failure_does_not_replace_jobs_that_are_gone(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR + 10 * S, S, 1);
-    fail_jobs(HOUR + MIN, S, 180);
-    watch(HOUR + 80 * S, HOUR + 19 * MIN, 1, 0);
-    assert_int_equal(list(""), 1);
-    assert_in_range(json_integer_value(field(0, "start_ms")), HOUR + 30 * S, HOUR + MIN);
-    assert_in_range(json_integer_value(field(0, "end_ms")), HOUR + 3 * MIN, HOUR + 4 * MIN);
-}
-
-static void a_trickle_belongs_to_its_burst(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR + 40 * S, S, 1);
-    fail_jobs(HOUR + MIN, 10, 300);
-    fail_jobs(HOUR + 70 * S, 10 * S, 60);
-    fail_jobs(HOUR + 13 * MIN, S, 1);
-    watch(HOUR + 85 * S, HOUR + 26 * MIN, n_jobs, 0);
-    assert_int_equal(list(""), 1);
-    check_event(0, "failures", HOUR + MIN, HOUR + 11 * MIN);
-}
-
-static void usual_failures_do_not_prolong_an_event(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR - 10 * MIN + 7 * S, 15 * S, 160);
-    fail_jobs(HOUR + MIN, 10, 300);
-    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, 0);
-    assert_int_equal(list(""), 1);
-    assert_int_equal(json_integer_value(field(0, "start_ms")), HOUR + MIN);
-    assert_in_range(json_integer_value(field(0, "end_ms")), HOUR + MIN, HOUR + 150 * S);
-}
-
-static void a_slow_start_does_not_prolong_an_event(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR, 20 * S, 5);
-    fail_jobs(HOUR + 90 * S, S, 61);
-    fail_jobs(HOUR + 290 * S, S, 1);
-    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, 0);
-    assert_int_equal(list(""), 1);
-    check_event(0, "failures", HOUR, HOUR + 150 * S);
-}
-
-static void samples_date_the_start_of_a_cut_listing(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR + 10 * S, S, 1);
-    fail_jobs(HOUR + MIN, 20, 900);
-    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, HOUR + 70 * S);
-    assert_int_equal(list(""), 1);
-    assert_in_range(json_integer_value(field(0, "start_ms")), HOUR + 30 * S, HOUR + MIN);
-}
-
-/* The symptom outlasts the failures by 15 minutes. */
-static void deployments_merge_only_within_five_minutes(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR + MIN, S, 61);
-    fail_jobs(HOUR + 6 * MIN, S, 61);
-    fail_jobs(HOUR + 20 * MIN + 24 * S, S / 10, 71);
-    watch(HOUR + 85 * S, HOUR + 35 * MIN, n_jobs, 0);
-    assert_int_equal(list(""), 2);
-    check_event(0, "failures", HOUR + 20 * MIN + 24 * S, HOUR + 20 * MIN + 31 * S);
-    check_event(1, "failures", HOUR + MIN, HOUR + 7 * MIN);
-    assert_non_null(strstr(json_string_value(field(0, "text")), "71"));
-    assert_non_null(strstr(json_string_value(field(1, "text")), "122"));
-}
-
-static void slow_failures_after_a_burst_belong_to_it(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR + MIN, S, 30);
-    fail_jobs(HOUR + 2 * MIN, 40 * S, 12);
-    watch(HOUR + 85 * S, HOUR + 25 * MIN, n_jobs, 0);
-    assert_int_equal(list(""), 1);
-    check_event(0, "failures", HOUR + MIN, HOUR + 2 * MIN + 440 * S);
-}
-
-static void a_small_group_before_a_pause_belongs_to_the_burst(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR + 30 * S, S, 7);
-    fail_jobs(HOUR + 70 * S, S / 2, 75);
-    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, 0);
-    assert_int_equal(list(""), 1);
-    check_event(0, "failures", HOUR + 30 * S, HOUR + 107 * S);
-}
-
-static void the_text_stays_after_the_end(void **state)
-{
-    (void)state;
-    fail_jobs(HOUR + MIN, S, 61);
-    fail_jobs(HOUR + 4 * MIN, 2 * MIN, 5);
-    watch(HOUR + 85 * S, HOUR + 16 * MIN, n_jobs, 0);
-    assert_int_equal(list(""), 1);
-    check_event(0, "failures", HOUR + MIN, HOUR + 2 * MIN);
-    assert_non_null(strstr(json_string_value(field(0, "text")), "61"));
-}
-
-/* Fails about `per_min` jobs a minute, at random times. */
-static void fail_at_random(int64_t from_ms, int64_t to_ms, uint64_t per_min, uint64_t seed)
-{
-    for (int64_t at_ms = from_ms; at_ms < to_ms; at_ms += S / 10) {
-        fail_jobs(at_ms, 0, cb_hash_u64(seed << 32 | (uint64_t)at_ms) % 600 < per_min);
-    }
-}
-
-static void random_usual_failures_hardly_move_an_event(void **state)
-{
-    enum { SEEDS = 100 };
-    const int64_t start_ms = HOUR + MIN, end_ms = HOUR + 4 * MIN;
-    for (uint64_t per_min = 3; per_min <= 12; per_min *= 2) {
-        int n_close = 0;
-        for (uint64_t seed = 0; seed < SEEDS; seed++) {
-            reset(state);
-            fail_at_random(HOUR - 5 * MIN, HOUR + 20 * MIN, per_min, seed);
-            fail_at_random(start_ms, end_ms, 120, SEEDS + seed);
-            watch(HOUR + 85 * S, HOUR + 19 * MIN, n_jobs, 0);
-            size_t n = list("");
-            int64_t early_ms = start_ms - json_integer_value(field(n - 1, "start_ms"));
-            int64_t late_ms = json_integer_value(field(n - 1, "end_ms")) - end_ms;
-            assert_true(early_ms > -5 * S && late_ms > -5 * S);
-            n_close += n == 1 && early_ms < 20 * S && late_ms < 20 * S;
-        }
-        assert_in_range(n_close, SEEDS * 8 / 10, SEEDS);
-    }
-}
-
-static json_t *selection_after(int64_t now_ms, const char *key)
-{
-    calm(now_ms);
-    struct dashboard_event *e = dashboard_events_undated(&all);
-    if (e != NULL) {
-        dashboard_failures_date(&e->failures, now_ms, jobs, n_jobs, true);
-    }
-    list("");
     return json_object_get(field(0, "jobs"), key);
 }
 
-static void the_selection_follows_the_retries(void **state)
+/* The tube also has its usual failures. A leader of 0.9.0 leaves `last_ms` out. */
+static struct wire_tube_row surge(int64_t now_ms, int64_t first_ms, int64_t last_ms)
 {
-    (void)state;
-    fail_jobs(HOUR + MIN, S, 40);
-    for (size_t i = 0; i < n_jobs; i++) {
-        jobs[i].is_final = false;
-    }
-    watch(HOUR + 85 * S, HOUR + 3 * MIN, n_jobs, 0);
-    assert_true(json_is_null(selection_after(HOUR + 10 * MIN, "until_ms")));
-    assert_true(json_is_true(selection_after(HOUR + 11 * MIN, "retrying")));
-
-    n_jobs = 0; /* they run */
-    assert_true(json_is_false(selection_after(HOUR + 12 * MIN, "retrying")));
-    fail_jobs(HOUR + 12 * MIN, S, 40);
-    fail_jobs(HOUR + 13 * MIN, S, 1); /* another job */
-    assert_true(json_is_true(selection_after(HOUR + 14 * MIN, "failed")));
-    assert_int_equal(json_integer_value(selection_after(HOUR + 17 * MIN, "until_ms")),
-                     HOUR + 12 * MIN + 39 * S + DASHBOARD_FAILURES_MARGIN_MS);
-    check_event(0, "failures", HOUR + MIN, HOUR + 99 * S);
-    calm(HOUR + 18 * MIN);
-    assert_null(dashboard_events_undated(&all));
+    return (struct wire_tube_row){.name = cb_span_str("mail"),
+                                  .flow = {.runs = 100, .failures = 4},
+                                  .progress = {.counts_jobs = true,
+                                               .unusual_failures = 50,
+                                               .unusual_ms = (uint64_t)(now_ms - first_ms),
+                                               .unusual_end_ms = (uint64_t)(now_ms - last_ms)}};
 }
 
-static void no_jobs_are_offered_before_the_first_listing(void **state)
+static void failures_have_the_period_of_the_surge(void **state)
 {
     (void)state;
-    sample(HOUR,
-           (struct wire_tube_row){.name = cb_span_str("mail"), .progress.unusual_failures = 5});
+    sample(HOUR + MIN, surge(HOUR + MIN, HOUR, HOUR + 50 * S));
     assert_int_equal(list(""), 1);
-    assert_true(json_is_false(json_object_get(field(0, "jobs"), "failed")));
-    assert_true(json_is_true(selection_after(HOUR + 30 * S, "failed")));
+    check_event(0, "failures", HOUR, -1);
+    assert_true(json_is_null(selected("until_ms")) && json_is_false(field(0, "start_unseen")));
+    for (int64_t i = 3; i < 17; i++) { /* the node rounds to seconds */
+        sample(HOUR + i * MIN,
+               surge(HOUR + i * MIN, HOUR - i % 2 * 900, HOUR + 2 * MIN + (i + 1) % 2 * 900));
+    }
+    for (int has_symptom = 1; has_symptom >= 0; has_symptom--) {
+        assert_int_equal(list(""), 1);
+        check_event(0, "failures", HOUR, HOUR + 2 * MIN);
+        assert_in_range(json_integer_value(selected("since_ms")), HOUR - 5 * S, HOUR - 2 * S);
+        assert_in_range(json_integer_value(selected("until_ms")), HOUR + 122 * S, HOUR + 125 * S);
+        assert_true(json_is_true(selected("failed")) && json_is_false(field(0, "end_estimated")));
+        calm(HOUR + 17 * MIN);
+    }
+    sample(2 * HOUR, surge(2 * HOUR, 2 * HOUR - MIN, 2 * HOUR - S));
+    assert_int_equal(list(""), 2);
+}
+
+static void an_older_leader_gives_an_estimated_end(void **state)
+{
+    (void)state;
+    for (int64_t at_ms = HOUR + MIN; at_ms < HOUR + 10 * MIN; at_ms += 30 * S) {
+        struct wire_tube_row t = surge(at_ms, HOUR, at_ms);
+        t.flow.failures = at_ms <= HOUR + 3 * MIN;
+        sample(at_ms, t);
+    }
+    assert_int_equal(list(""), 1);
+    check_event(0, "failures", HOUR, HOUR + 3 * MIN);
+    assert_true(json_is_true(field(0, "end_estimated")));
+}
+
+static void retries_do_not_move_the_end(void **state)
+{
+    (void)state;
+    struct wire_tube_row t = {.name = cb_span_str("mail"),
+                              .delayed = 90,
+                              .retrying = 90,
+                              .flow = {.runs = 60, .failures = 60},
+                              .progress = {.counts_jobs = true, .first_failures = 60}};
+    sample(HOUR, t);
+    sample(HOUR + MIN, t);
+    t.progress.first_failures = 0;
+    for (int i = 2; i < 10; i++) {
+        sample(HOUR + i * MIN, t);
+        assert_int_equal(list(""), 1);
+        check_event(0, "failures", HOUR, HOUR + MIN);
+    }
+    assert_true(json_is_true(selected("retrying")) && json_is_false(selected("failed")));
+    assert_true(json_is_null(selected("until_ms")));
 }
 
 #define TEST(name) cmocka_unit_test_teardown(name, reset)
@@ -635,26 +451,16 @@ int main(void)
         TEST(many_tubes_cannot_push_others_out),
         TEST(an_election_differs_from_an_outage),
         TEST(a_suspended_dashboard_reports_no_outage),
-        TEST(failures_span_their_bursts),
-        TEST(rare_failures_are_a_burst_too),
-        TEST(unlisted_failures_stay_in_the_period),
         TEST(an_open_event_survives_an_overflow),
         TEST(an_unhealthy_member_is_an_event),
         TEST(abandoned_tubes_give_way_to_later_troubles),
         TEST(many_namespaces_cannot_push_outages_out),
         TEST(an_outage_does_not_split_a_trouble),
-        TEST(an_older_failure_does_not_replace_jobs_that_are_gone),
-        TEST(a_trickle_belongs_to_its_burst),
-        TEST(usual_failures_do_not_prolong_an_event),
-        TEST(a_slow_start_does_not_prolong_an_event),
-        TEST(samples_date_the_start_of_a_cut_listing),
-        TEST(deployments_merge_only_within_five_minutes),
-        TEST(slow_failures_after_a_burst_belong_to_it),
-        TEST(a_small_group_before_a_pause_belongs_to_the_burst),
-        TEST(the_text_stays_after_the_end),
-        TEST(random_usual_failures_hardly_move_an_event),
-        TEST(the_selection_follows_the_retries),
-        TEST(no_jobs_are_offered_before_the_first_listing),
+        TEST(a_merged_event_lists_its_latest_spans),
+        TEST(a_paused_group_is_an_event),
+        TEST(failures_have_the_period_of_the_surge),
+        TEST(an_older_leader_gives_an_estimated_end),
+        TEST(retries_do_not_move_the_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -60,11 +60,25 @@ static void old_tubes_make_way(void **state)
     dashboard_history_fini(&h);
 }
 
+static void lows_show_a_dip(void **state)
+{
+    (void)state;
+    struct dashboard_history h = {0};
+    static const uint64_t rates[] = {120, 120, 120, 72, 190, 130, 0, 120, 120};
+    for (size_t i = 0; i < sizeof(rates) / sizeof(rates[0]); i++) {
+        dashboard_history_begin(&h, DAY_S + i * 100);
+        dashboard_history_add_low(&h, cb_span_str("mail"), rates[i]);
+    }
+    check_start(&h, "mail", "[120,72,0]");
+    dashboard_history_fini(&h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(peaks_last_for_a_day),
         cmocka_unit_test(old_tubes_make_way),
+        cmocka_unit_test(lows_show_a_dip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
