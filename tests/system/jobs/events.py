@@ -37,7 +37,11 @@ def tells_the_times(page, n):
     page.find("#tabs [data-view=events]").click()
     page.sees("#events-note", ZONE)
     # Tubes are sampled every 30 s. On a loaded host, an election can take so long that it is an outage.
-    for name, kinds, margin_s in [("deployment", ["failures"], 10), ("slow database", ["trouble"], 45),
+    (start, end), = shown_periods(page, "failures")
+    began, ended = n.times["deployment"]
+    # The node's surge begins with the window before the one in which the failures became unusual.
+    check(began - 130 <= start <= began + 2 and abs(end - ended) <= 10, f"{start} to {end} for {began} to {ended}")
+    for name, kinds, margin_s in [("slow database", ["trouble"], 45),
                                   ("killed leader", ["leader", "outage"], 10), ("outage", ["outage"], 10)]:
         errors = min(([round(shown - real, 1) for shown, real in zip(period, n.times[name])]
                       for period in shown_periods(page, *kinds)), key=lambda pair: max(map(abs, pair)), default=None)
@@ -86,6 +90,8 @@ def retries_the_deployment(page, n):
         return sorted(job["id"] for job in n.c.tool.json("jobs", "--failed", "--limit=0", n.c.via_nodes)["jobs"])
 
     page.find("#event-rows [data-kind=failures] .links .failed").click()
+    until("the deployment's jobs", 60, lambda: page.texts("#kind-rows td:first-child")[:1] == [str(len(deployed))])
+    set_time(page, "since", n.times["deployment"][0] - 1)  # an early start can include the older jobs
     counted(page, len(deployed))
     page.sees("#failure-job-rows", night.ERROR)
     equal(page.value("document.querySelectorAll('img').length"), 0, "markup")
@@ -134,6 +140,7 @@ def reads_the_graphs(page, n):
     page.find("#runs svg").click()
     page.sees("#readout", "finished")
     page.sees("#readout", "peak")
+    page.sees("#readout", "lowest")
     page.get(f"http://{n.address}/#")
     until("the cluster has its slowest tube's p99", 60,
           lambda: not page.texts("#tube-title") and page.texts("#run-time .top") == slowest)
@@ -248,6 +255,19 @@ def unwatched_times_are_not_calm(options):
         equal(n.events("outage")[0]["label"], "unreachable", "the label")
 
 
+def a_killed_leader_is_an_event_without_a_page(options):
+    """Only `events` is requested, because an overview would find the new leader."""
+    with Cluster(options, "unseen", start=False) as c:
+        n = night.Night(c, night.Clock(c, options.bin.parent / "tests/fast_clock.so", 0))
+        list(n.wait(4))
+        c.kill(killed := c.leader())
+        began = n.clock.now()
+        c.leader()
+        (event,) = until("the member's event", 60, lambda: n.events("member"), every=0.5)
+        say(f"the event begins after {event['start_ms'] / 1000 - began:.1f} s")
+        check(event["member"] == killed and event["start_ms"] / 1000 < began + 20, f"{event} for a kill at {began}")
+
+
 def a_private_dashboard_has_no_events(options):
     with Cluster(options, "private", nodes=1) as c, c.tool.using(c.via_nodes).dashboard() as url:
         equal(dashboard.call(url, "GET", "events"), {"since_ms": None, "events": []}, "the events")
@@ -256,4 +276,5 @@ def a_private_dashboard_has_no_events(options):
 if __name__ == "__main__":
     testing.main([a_bad_night, slow_runs_stay_at_their_time, a_bad_period_selects_nothing,
                   an_open_period_shows_new_failures, kick_buried_refuses_a_selection,
-                  unwatched_times_are_not_calm, a_private_dashboard_has_no_events])
+                  unwatched_times_are_not_calm, a_killed_leader_is_an_event_without_a_page,
+                  a_private_dashboard_has_no_events])

@@ -10,7 +10,7 @@ from page import check_fits
 from cbtest import dashboard, testing
 from cbtest.cluster import Cluster
 from cbtest.ports import free_address
-from cbtest.testing import check, equal
+from cbtest.testing import check, equal, until
 
 SECRET = "0123456789abcdef"
 ZONE, OFFSET = "Asia/Tokyo", datetime.timezone(datetime.timedelta(hours=9))
@@ -28,6 +28,10 @@ def move(page, job, **values):
     page.find("#job-move").click()
     page.sees("#move-zone", ZONE)
     check_fits(page)
+    submit(page, **values)
+
+
+def submit(page, **values):
     for name, value in values.items():
         page.value("document.getElementById(arguments[0]).value = arguments[1]", f"move-{name}", value)
     page.find("#move-yes").click()
@@ -55,7 +59,20 @@ def in_another_time_zone(options):
         page.sees("#job-rows", f"due {due:%Y-%m-%d %H:%M}")
         equal(seen(), ["mail", 9, 0], "the job with a new time")
         move(page, job, at="2020-01-01T00:00", priority=1)
-        page.sees("#toast", "in the past")
+        page.sees("#move-at[aria-invalid=true]", "")
+        for tube in "mail ", "coolbeans.errors":
+            submit(page, at=f"{due:%Y-%m-%dT%H:%M}", to=tube)
+            page.sees("#move-to[aria-invalid=true]", "")
+        page.back()
+        until("Back closes the form", PATIENCE_S, lambda: not page.texts("dialog"))
+
+        page.execute_script("const now = Date.now; Date.now = () => now() + 300000")  # the browser's clock is wrong
+        for second in "23:59:59", "23:59:00":
+            move(page, job, at=f"{due:%Y-%m-%d}T{second}")
+            due = datetime.datetime.fromisoformat(f"{due:%Y-%m-%d}T{second}").replace(tzinfo=OFFSET)
+            until("the new time", PATIENCE_S,
+                  lambda d=due: abs(time.time() + client.stats_job(job)["time-left"] - d.timestamp()) < 10)
+            page.sees("#job-rows", f"due {due:%Y-%m-%d} 23:59")
 
         open_page(page, address, "bob", f"mail?job={job}")
         page.sees("#job-steps", f"priority 9, due {due:%Y-%m-%d %H:%M}")

@@ -124,6 +124,10 @@ def sharing(options):
         check(c.lines("dashboard", f'user="alice" action=redrive-job job={job}'), "the redrive is not logged")
         (c.dir / "users").write_text("")
         page.sees("#login", "Log in")
+        c.kill("dashboard")
+        page.find("[name=user]").send_keys("alice", Keys.TAB, dashboard.PASSWORD, Keys.ENTER)
+        page.sees("#trouble", "502")
+        check("<" not in page.texts("#trouble")[0], "the login shows the source of nginx's error page")
 
 
 if __name__ == "__main__":

@@ -2,12 +2,14 @@
 
 import { agrees } from "./page_dialogs.js";
 import { $, setText } from "./page_draw.js";
+import { findNameOfKind } from "./page_kinds.js";
 import { api } from "./page_state.js";
 import { OUTSIDE_ADVICE, SYMFONY_ADVICE, count, describePeriod, number, visible } from "./page_text.js";
 
 const TUBES_NAMED = 10;
 
 // The keys are routes. `appliesTo` takes a selection.
+/** @type {Record<string, {verbs: string[], counter: string, appliesTo: (s: JobSelection) => boolean, effect: string, none: string}>} */
 export const ACTIONS = {
   retry: {
     verbs: ["Retry", "Retrying", "Retried"],
@@ -33,17 +35,20 @@ export const ACTIONS = {
 };
 
 // The server counts for a short time in each request, so that it can serve other pages meanwhile.
+/** @param {string} name @param {JobSelection} which */
 async function countJobs(name, which) {
-  let counted = { list: 0 };
+  /** @type {Counted} */
+  let counted;
   do {
-    counted = await api("GET", name, { ...which, list: counted.list, partial: 1 });
+    counted = await api("GET", name, { ...which, list: counted?.list ?? 0, partial: 1 });
   } while (counted.has_more);
   return counted;
 }
 
 // Works through the jobs that the server has counted, until the person stops it. Returns the outcome.
+/** @param {string} name @param {Counted} counted @param {string} title @param {string} verb */
 async function runBatches(name, { list, count: total }, title, verb) {
-  let batch = { done: 0 };
+  let batch = { done: 0, has_more: true };
   let failure = "";
   setText($("working-title"), title);
   $("working").showModal();
@@ -59,11 +64,13 @@ async function runBatches(name, { list, count: total }, title, verb) {
   return `${verb} ${batch.done < total ? `${number(batch.done)} of ` : ""}${count(total, "job")}.${failure}`;
 }
 
+/** @param {string[]} names */
 function listTubes(names) {
   const more = names.length > TUBES_NAMED ? [count(names.length - TUBES_NAMED, "more tube")] : [];
   return new Intl.ListFormat("en").format([...names.slice(0, TUBES_NAMED), ...more]);
 }
 
+/** @param {JobSelection} selection @param {Counted} counted */
 function describe({ state = "any", condition, grep, group, schedule }, counted) {
   const owners = Object.entries(counted.owners).sort((a, b) => b[1] - a[1]);
   const adjective = condition ?? (state === "any" ? "" : state);
@@ -77,12 +84,14 @@ function describe({ state = "any", condition, grep, group, schedule }, counted) 
 }
 
 // The page's figures for Ready and Delayed leave these out.
+/** @param {Counted} counted */
 function describeFailures({ dead_letters, retrying }) {
-  const parts = [[dead_letters, "dead letter"], [retrying, "retrying job"]].filter(([n]) => n > 0);
-  return parts.length ? `, including ${parts.map((part) => count(...part)).join(" and ")}` : "";
+  const parts = [dead_letters && count(dead_letters, "dead letter"), retrying && count(retrying, "retrying job")].filter(Boolean);
+  return parts.length ? `, including ${parts.join(" and ")}` : "";
 }
 
 // Counts the jobs, and changes them if the user agrees. Returns the outcome.
+/** @param {string} name @param {JobSelection} selection @param {string} note */
 export async function actOn(name, selection, note = "") {
   const { verbs: [verb, working, done], counter, effect, none } = ACTIONS[name];
   const counted = await countJobs(counter, selection);
@@ -98,7 +107,8 @@ export async function actOn(name, selection, note = "") {
   const what = describe(selection, counted);
   const others = counted.tubes.filter((tube) => !Object.hasOwn(counted.owners, tube));
   const when = describePeriod(selection) && `Only the jobs that last failed ${describePeriod(selection)}.`;
-  const details = [when, note || (selection.kind && "Only the jobs of the selected kind."), others.length && `The dead letters are in ${listTubes(others)}.`, effect, skipped];
+  const kind = selection.kind && `Only the jobs of this kind: ${await findNameOfKind(selection)}`;
+  const details = [when, kind, note, others.length && `The dead letters are in ${listTubes(others)}.`, effect, skipped];
   if (await agrees(verb, what + (selection.condition ? "" : describeFailures(counted)), details.filter(Boolean).join("\n\n"))) {
     return runBatches(name, counted, `${working} ${what}`, done);
   }

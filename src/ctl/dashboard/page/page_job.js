@@ -2,15 +2,18 @@
 
 import { agrees, showDialog } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
-import { linkTo, updateAddress } from "./page_links.js";
-import { api, view } from "./page_state.js";
+import { leaveJob, linkTo } from "./page_links.js";
+import { moveJob } from "./page_move.js";
+import { api } from "./page_state.js";
 import { CAUSES, OUTSIDE_ADVICE, SYMFONY_ADVICE, count, dueTime, endOf, indentJson, number, time, timeOfDay, visible } from "./page_text.js";
 
 const REFRESH_MS = 2000;
 
 // An action applies only while these are as the user saw them. A redrive counts as a kick.
+/** @param {Job} job */
 const versionOf = ({ id, tube, state, kicks, fingerprint, reserves }) => ({ id, tube, state, kicks, fingerprint, ...(state === "reserved" && { reserves }) });
 
+/** @param {Job} job */
 function factsOfWaiting(job) {
   const failure = job.failure ?? { attempts: job.attempts, cause: job.cause ?? job.last_failure, origin: job.origin };
   const short = {
@@ -27,7 +30,7 @@ function factsOfWaiting(job) {
   };
   const long = {
     Group: job.group_status?.text,
-    Put: timeOfDay(job.timeline?.find(({ step }) => step === "put")?.time_ms ?? Date.now() - job.age_ms).slice(0, -3),
+    Put: timeOfDay(job.timeline?.find(({ step }) => step === "put")?.time_ms ?? job.now_ms - job.age_ms).slice(0, -3),
     Due: dueTime(job),
     "Group blocked by job": job.group_status?.blocker?.id,
     "Failed attempts": failure.attempts,
@@ -40,22 +43,25 @@ function factsOfWaiting(job) {
   return [short, long];
 }
 
+/** @param {Job} job */
 const factsOfFinished = (job) => [
   { Priority: job.priority, Bytes: number(job.size), Reserves: job.reserves },
   { Group: visible(job.group), Put: timeOfDay(job.put_ms), Ended: timeOfDay(job.ended_ms) },
 ];
 
+/** @param {Job} job */
 function drawFacts(job) {
   const isFinished = job.state === "finished";
   const [short, long] = isFinished ? factsOfFinished(job) : factsOfWaiting(job);
   const uuid = job.text.match(/^\{"uuid":"([\w-]{1,64})"/)?.[1]; // by which Laravel's commands know the job
   const tab = isFinished ? "finished" : "";
+  /** @type {Record<string, string>} */
   const links = {
     Tube: linkTo(job.tube, { view: tab }),
     Group: job.group && linkTo(job.tube, { view: tab, group: job.group }),
     "Group blocked by job": linkTo(job.tube, { job: job.group_status?.blocker?.id }),
   };
-  const facts = Object.entries(short).concat(Object.entries({ Tube: job.tube, ...long, UUID: uuid }).filter(([, value]) => value));
+  const facts = [...Object.entries(short), ...Object.entries({ Tube: job.tube, ...long, UUID: uuid }).filter(([, value]) => value)];
   drawRows($("job-facts"), "fact", facts, ([label]) => label, (row, [label, value]) => {
     fill(row, { label, value });
     row.classList.toggle("long", !(label in short));
@@ -63,6 +69,7 @@ function drawFacts(job) {
   });
 }
 
+/** @param {Step} step */
 function describeStep({ step, description, attempt, host, worker, tube, schedule, priority, time_ms, due_ms }) {
   if (due_ms) return `${description}${tube ? ` to ${tube}` : ""}, priority ${priority}, ${due_ms > time_ms ? `due ${timeOfDay(due_ms + 500)}` : "ready"}`;
   if (step === "reserved" || step === "error") return `${description}, attempt ${attempt}, on ${visible(host ?? worker) || "an unknown host"}`;
@@ -70,8 +77,9 @@ function describeStep({ step, description, attempt, host, worker, tube, schedule
   return `${description}${tube ? ` to ${tube}` : schedule ? ` by the schedule ${schedule}` : ""}`;
 }
 
+/** @param {Job} job */
 function drawSteps({ timeline = [], error }) {
-  const beginsEdit = (place) => timeline[place + 1]?.step === "released" && timeline[place + 1].due_ms;
+  const beginsEdit = (/** @type {number} */ place) => timeline[place + 1]?.step === "released" && timeline[place + 1].due_ms;
   const steps = [...timeline.entries()].filter(([place, { step }]) => step !== "reserved" || !beginsEdit(place));
   drawRows($("job-steps"), "step", steps, ([place]) => place, (row, [, step]) => {
     // The last error is at the top of the page.
@@ -80,6 +88,7 @@ function drawSteps({ timeline = [], error }) {
   });
 }
 
+/** @param {Job} job */
 function drawState(job) {
   const state = job.failure?.condition ?? job.state;
   const details = [
@@ -91,6 +100,7 @@ function drawState(job) {
   $("job-state").className = state;
 }
 
+/** @param {Job} job */
 function drawJob(job) {
   const exists = job.state !== "finished";
   setText($("job-title"), `Job ${job.id}${job.type ? ` · ${job.type}` : ""}`);
@@ -117,12 +127,14 @@ function drawJob(job) {
   $("job-delete").disabled = !exists || job.state === "reserved";
 }
 
+/** @param {string} reason */
 function disableActions(reason) {
   setText($("job-note"), reason);
-  for (const button of $("job").querySelectorAll("[data-admin]")) button.disabled = true;
+  for (const button of $("job").querySelectorAll("[data-admin]")) button.toggleAttribute("disabled", true);
 }
 
 // Redraws the dialog until the returned function is called. A click must not hit a job that has just changed.
+/** @param {Parts} seen */
 function keepFresh(seen) {
   let timer = setTimeout(redraw, REFRESH_MS);
   async function redraw() {
@@ -133,7 +145,7 @@ function keepFresh(seen) {
       disableActions(job.message);
     } else if (job) {
       drawJob(job);
-      if (job.state !== "finished" && Object.keys(seen).some((key) => job[key] !== seen[key])) disableActions("This job has changed. Open it again to act on it.");
+      if (job.state !== "finished" && Object.entries(seen).some(([key, value]) => job[key] !== value)) disableActions("This job has changed. Open it again to act on it.");
     }
   }
   return () => {
@@ -142,47 +154,34 @@ function keepFresh(seen) {
   };
 }
 
-// Sends only what the user has changed, so a new priority or tube keeps the exact due time.
-async function move(job, seen) {
-  const [at, priority, to] = ["at", "priority", "to"].map((name) => $(`move-${name}`));
-  setText($("move-title"), `Move job ${job.id}`);
-  setText($("move-zone"), Intl.DateTimeFormat().resolvedOptions().timeZone);
-  at.value = dueTime(job).replace(" ", "T");
-  priority.value = job.priority;
-  to.value = job.tube;
-  const shownTime = at.value;
-  if ((await showDialog($("move"))) !== "yes") return;
-  const changes = {
-    ...(at.value && at.value !== shownTime && { at_ms: new Date(at.value).getTime() }),
-    ...(priority.valueAsNumber !== job.priority && { priority: priority.valueAsNumber }),
-    ...(to.value !== job.tube && { to: to.value }),
-  };
-  if (Object.keys(changes).length === 0) return `Job ${job.id} is unchanged.`;
-  const { caveats } = changes.to ? await api("GET", "move-caveats", { id: job.id, tube: job.tube, to: changes.to }) : {};
-  if (caveats && !(await agrees("Move", `job ${job.id} to ${changes.to}`, caveats))) return;
-  await api("POST", "move", { ...seen, ...changes });
-  return `Moved job ${job.id}.`;
-}
-
 let stopRefreshing = () => {};
 
-export async function openJob(id, onFailure) {
+// `typed` is the text in the top box, if that has led here. `onFailure` replaces the report of an error.
+/**
+ * @param {number | string} id
+ * @param {string} typed
+ * @param {(error: Error) => void} onFailure
+ * @returns {Promise<string | void>}
+ */
+export async function openJob(id, typed = "", onFailure = null) {
+  const address = location.hash;
   const job = await api("GET", "job", { id }).catch((error) => {
-    onFailure?.();
-    throw error;
+    leaveJob(String(id));
+    if (!onFailure) throw error;
+    onFailure(error);
   });
+  if (!job || location.hash !== address) return;
   $("job-facts").replaceChildren(); // with the links of another job
   drawJob(job);
-  view.job = id;
-  updateAddress();
+  setText($("job-search"), typed && `Search for jobs that contain “${typed}” ›`);
+  $("job-search").href = linkTo("", { view: "finished", grep: typed });
   const seen = versionOf(job);
   stopRefreshing(); // a link can replace the job of an open dialog
   stopRefreshing = keepFresh(seen);
-  const choice = await showDialog($("job"));
+  const choice = await showDialog($("job"), String(id));
   stopRefreshing();
-  view.job = null;
-  updateAddress();
-  if (choice === "move") return move(job, seen);
+  leaveJob(String(id));
+  if (choice === "move") return moveJob(job, seen);
   const effect = `It becomes ready in ${job.origin ?? job.tube}${job.can_redrive ? ", with its attempts, reserves and releases reset" : ""}.`;
   if (choice === "retry" && (await agrees(job.can_redrive ? "Retry" : "Run", `job ${id}`, effect))) {
     await api("POST", job.can_redrive ? "redrive-job" : "kick", seen);

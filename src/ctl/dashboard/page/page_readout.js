@@ -2,12 +2,16 @@
 
 import { $, setText } from "./page_draw.js";
 
+/** @type {Record<string, number>} */
 const STEPS = { ArrowLeft: -1, ArrowRight: 1, PageUp: -12, PageDown: 12, Home: -Infinity, End: Infinity };
 const MARGIN_PX = 8;
 
+/** @type {WeakMap<EventTarget, Readout>} */
 const graphs = new WeakMap();
-let cursor = null; // {figure, at}; a time stays in place while new points arrive
+/** @type {{figure: Element, at: number}} */
+let cursor = null; // a time stays in place while new points arrive
 
+/** @param {Readout} graph @param {number} at */
 function nearest({ points }, at) {
   return points.reduce((best, [time], i) => (Math.abs(time - at) < Math.abs(points[best][0] - at) ? i : best), 0);
 }
@@ -27,26 +31,46 @@ function draw() {
   Object.assign($("readout").style, { left: `${left}px`, top: `${top}px` });
 }
 
-function moveTo(figure, at) {
-  cursor = figure && { figure, at };
+/** @param {EventTarget} figure @param {number} at */
+function moveTo(figure, at = 0) {
+  cursor = figure instanceof Element ? { figure, at } : null;
   draw();
 }
 
 // The graph shows the `length` of time up to its last point. `describe` returns the lines for a point's index.
+/**
+ * @param {HTMLElement} figure
+ * @param {string} name
+ * @param {Point[]} points
+ * @param {number} length
+ * @param {(i: number) => string[]} describe
+ */
 export function setReadout(figure, name, points, length, describe) {
   graphs.set(figure, { points, length, describe });
   if (figure.tabIndex === 0) figure.ariaLabel = `Graph of ${name}. The arrow keys read its values.`;
   if (cursor?.figure === figure) draw();
 }
 
+/** @param {PointerEvent} event */
 function onPointer({ target, clientX }) {
-  const figure = target.closest?.("figure");
+  const figure = /** @type {Element} */ (target).closest?.("figure");
   if (!graphs.has(figure)) return cursor && moveTo(null);
   const { points, length } = graphs.get(figure);
   const box = figure.querySelector("svg").getBoundingClientRect();
   moveTo(figure, points.at(-1)[0] - (length * (box.right - clientX)) / box.width);
 }
 
+// Neighboring points can be the two ends of one value, which takes one step.
+/** @param {Readout} graph @param {number} from @param {number} step */
+function stepFrom({ points, describe }, from, step) {
+  const clamp = (/** @type {number} */ i) => Math.max(0, Math.min(points.length - 1, i));
+  const isSame = (/** @type {number} */ i) => describe(i).slice(0, 2).join() === describe(from).slice(0, 2).join();
+  let to = clamp(from + step);
+  while (isSame(to) && to !== clamp(to + Math.sign(step))) to += Math.sign(step);
+  return to;
+}
+
+/** @param {KeyboardEvent} event */
 function onKey(event) {
   const graph = graphs.get(event.target);
   if (event.key === "Escape" && cursor && graph) {
@@ -56,7 +80,7 @@ function onKey(event) {
     event.preventDefault();
     const last = graph.points.length - 1;
     const from = cursor?.figure === event.target ? nearest(graph, cursor.at) : last;
-    moveTo(event.target, graph.points[Math.max(0, Math.min(last, from + STEPS[event.key]))][0]);
+    moveTo(event.target, graph.points[stepFrom(graph, from, STEPS[event.key])][0]);
   }
 }
 

@@ -2,83 +2,111 @@
 
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { JobList, drawJobs, findJobs } from "./page_job_list.js";
-import { linkTo, selectors } from "./page_links.js";
-import { api, view } from "./page_state.js";
+import { linkTo, linkWith, selectors } from "./page_links.js";
+import { api, refresh, view } from "./page_state.js";
 import { count, describeJob, endOf, timeOfDay } from "./page_text.js";
 
 const UNFINISHED_SHOWN = 5; // each of the failed, the retrying and the other jobs
 
+/** @type {{changes: number}} */
 let search = null; // the latest one for unfinished jobs
+let absence = { grep: "", text: "" };
+
+// Keeps the reason that no job has the ID `grep`, in case that no job contains that number either.
+/** @param {string} grep @param {string} text */
+export const noteAbsence = (grep, text) => (absence = { grep, text });
 
 const isNarrowed = () => Boolean(view.grep || view.schedule || view.group);
 
+/** @param {HTMLElement} row @param {Job} job */
 function drawRow(row, job) {
   const [end, ended] = [endOf(job), timeOfDay(job.ended_ms)];
-  const steps = (name) => job.timeline.filter(({ step }) => step === name).length;
+  const steps = (/** @type {string} */ name) => job.timeline.filter(({ step }) => step === name).length;
   const attempts = Math.max(job.reserves, steps("reserved")); // a redrive resets the count
   const earlier = !job.error && steps("error") ? `The last attempt reported no error, after ${count(steps("error"), "error")}.` : "";
   fill(row, { ...describeJob(job), tube: job.tube, attempts, earlier, state: end, ended, summary: `${job.tube} · ${end} · ${ended}` });
-  row.querySelector(".name a").href = linkTo(job.tube, { view: "finished", ...selectors() });
+  row.querySelector(".name a").setAttribute("href", linkWith({ tube: job.tube, more: "" }));
 }
 
+/** @param {HTMLElement} row @param {Job} job */
 function drawUnfinishedRow(row, job) {
   const state = job.failure?.condition ?? job.state;
   const attempts = job.failure?.attempts ?? job.reserves;
   fill(row, { ...describeJob(job), tube: job.tube, attempts, earlier: "", state, ended: "–", summary: `${job.tube} · ${state}` });
-  row.querySelector(".name a").href = linkTo(job.tube, selectors());
+  row.querySelector(".name a").setAttribute("href", linkTo(job.tube, { ...selectors(), view: job.failure?.condition }));
 }
 
 // Finds the jobs that wait or run, and have not failed.
+/** @param {Parts} query @param {() => boolean} isWanted */
 async function findOthers(query, isWanted) {
-  let found = { jobs: [], next_tube: "", next: 0 };
+  /** @type {{jobs: Job[], next_tube: string, next: number}} */
+  let found = { jobs: [], next_tube: view.more, next: 0 };
   do {
     const part = await api("GET", "unfinished", { ...query, filter: found.next_tube, from: found.next, partial: 1 });
     found = { ...part, jobs: found.jobs.concat(part.jobs) };
   } while (found.next_tube && found.jobs.length <= UNFINISHED_SHOWN && isWanted());
   const tubes = new Set(found.jobs.slice(UNFINISHED_SHOWN).map((job) => job.tube));
+  if (found.next) tubes.add(found.next_tube);
+  /** @type {Note[]} */
   const notes = [...tubes].map((tube) => ({ text: `More in ${tube} ›`, href: linkTo(tube, selectors()) }));
-  if (found.next_tube && !view.tube) notes.push({ text: `The search stopped at the tube ${found.next_tube}. Narrow it to see later tubes.`, tone: "quiet" });
+  // "!" sorts before every character of a name, so the search continues after a tube that has a link of its own.
+  const rest = linkWith({ more: found.next_tube + (found.next ? "!" : "") });
+  if (found.next_tube && !view.tube) notes.push({ text: "Search the remaining tubes ›", href: rest });
+  if (view.more) notes.push({ text: "Earlier tubes were not searched for waiting jobs. Start again ›", href: linkWith({ more: "" }), tone: "quiet" });
   return { jobs: found.jobs, notes };
 }
 
+/**
+ * @param {string} condition
+ * @param {Parts} query
+ * @param {() => boolean} isWanted
+ * @returns {Promise<{jobs: Job[], notes: Note[]}>}
+ */
 async function findFailures(condition, query, isWanted) {
   const { jobs } = await findJobs("jobs", { ...query, condition, order: "newest" }, UNFINISHED_SHOWN + 1, isWanted);
   const more = { text: `More ${condition} jobs ›`, href: linkTo(view.tube, { view: condition, ...selectors() }), tone: condition };
   return { jobs, notes: jobs.length > UNFINISHED_SHOWN ? [more] : [] };
 }
 
+/** @param {Job[]} jobs @param {Note[]} notes */
 function drawUnfinished(jobs, notes) {
   drawJobs($("unfinished-job-rows"), "finished-job-row", jobs, drawUnfinishedRow);
   drawRows($("unfinished"), "unfinished-link", notes, (note) => note.text, (row, { text, href, tone = "" }) => {
     setText(row, text);
     row.className = tone;
-    if (href) row.href = href;
+    if (href) row.setAttribute("href", href);
   });
 }
 
 // A job that the history lacks may have failed, or may still wait or run, so a search also looks there.
 async function searchUnfinished() {
-  const query = { ...selectors(), kind: 0, tube: view.tube };
+  const query = { ...selectors(), kind: "", tube: view.tube };
   const mine = (search = { changes: view.changes });
   const isWanted = () => search === mine && view.name === "finished";
-  const searches = [findFailures.bind(null, "failed"), findFailures.bind(null, "retrying"), ...(view.since || view.until ? [] : [findOthers])];
-  const [jobs, notes] = [new Map(), []]; // a job can change its state between two searches
+  const hasPeriod = Boolean(view.since || view.until);
+  const searches = [findFailures.bind(null, "failed"), findFailures.bind(null, "retrying"), ...(hasPeriod ? [] : [findOthers])];
+  /** @type {Map<number, Job>} */
+  const jobs = new Map(); // a job can change its state between two searches
+  /** @type {Note[]} */
+  const notes = [];
   setText($("finished-title"), `${isNarrowed() ? "Matching" : "Finished"} jobs${view.tube && ` of ${view.tube}`}`);
   for (const find of isNarrowed() ? searches : []) {
     drawUnfinished([...jobs.values()], [...notes, { text: "Searching…", tone: "quiet" }]);
-    const found = await find(query, isWanted).catch(({ message }) => ({ jobs: [], notes: [{ text: `The search is incomplete. ${message}`, tone: "bad" }] }));
+    const found = await find(query, isWanted).catch(({ message }) => ({ jobs: /** @type {Job[]} */ ([]), notes: [{ text: `The search is incomplete. ${message}`, tone: "bad" }] }));
     if (!isWanted()) return;
     found.jobs.slice(0, UNFINISHED_SHOWN).forEach((job) => jobs.set(job.id, job));
     notes.push(...found.notes);
   }
-  const none = `No unfinished job matches.${view.grep && " Errors are searched only in failed, retrying and finished jobs."}${view.schedule && " A schedule's jobs are found only in a tube with the policy keep."}`;
+  const none = `No ${hasPeriod ? "failed or retrying" : "unfinished"} job matches.${view.grep && " Errors are searched only in failed, retrying and finished jobs."}${view.schedule && " A schedule's jobs are found only in a tube with the policy keep."}`;
   if (isNarrowed() && !jobs.size && !notes.length) notes.push({ text: none, tone: "quiet" });
+  if (isNarrowed() && hasPeriod) notes.push({ text: "A period leaves out waiting and running jobs. Search without it ›", href: linkWith({ since: "", until: "" }) });
   drawUnfinished([...jobs.values()], notes);
 }
 
 // Under traffic, rows would move too fast to be read or clicked.
-const list = new JobList("finished-", drawRow, { request: "finished", noun: "finished job", isStill: true, onSearch: searchUnfinished });
+const list = new JobList("finished-", drawRow, { request: "finished", noun: "finished job", unsearched: "The history has only the first 4 KiB of each body, so the rest was not searched.", isStill: true });
 
+/** @param {FinishedPage} page @param {string} namespace */
 function describeHistory({ jobs, kept_ms, complete_since_ms: since, history_recording: isRecording, history_problems: problems }, namespace) {
   const advice = `To record a tube's jobs, run: coolbeans policy set '${view.tube || "TUBE"}' keep=24h${namespace ? ` --namespace '${namespace}'` : ""}`;
   if (view.tube && !kept_ms) return `This tube has no history. ${advice}`;
@@ -93,22 +121,28 @@ function restart() {
   searchUnfinished();
 }
 
-$("finished-refresh").onclick = restart;
+$("finished-refresh").onclick = () => {
+  list.change({});
+  restart();
+  refresh();
+};
 
+/** @type {View} */
 export default {
   id: "finished",
   needsPeriod: true,
   isShown: () => view.name === "finished",
-  enter() {
+  select() {
     setText($("finished-note"), "");
     restart();
   },
   // The cluster may be healthy although its history cannot be read.
-  load: () => list.load().catch((error) => error),
+  load: () => list.load().catch((/** @type {Error} */ error) => error),
   draw({ namespace }, page) {
     if (search.changes !== view.changes) searchUnfinished();
     const hasFailed = page instanceof Error;
     list.draw(hasFailed ? null : page, hasFailed ? page.message : `No finished jobs${view.since || view.until ? " in this period" : ""}.`);
-    setText($("finished-note"), hasFailed ? "" : describeHistory(page, namespace));
+    const isAbsent = view.grep === absence.grep && !page.jobs?.length && !$("unfinished-job-rows").children.length;
+    setText($("finished-note"), hasFailed ? "" : `${describeHistory(page, namespace)} ${isAbsent ? absence.text : ""}`.trim());
   },
 };

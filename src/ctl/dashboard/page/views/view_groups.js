@@ -7,16 +7,19 @@ import { linkTo } from "./page_links.js";
 import { api, view } from "./page_state.js";
 import { count, number, time, visible } from "./page_text.js";
 
+/** @param {string} group @param {string} text @param {boolean} isPaused */
 async function pauseOrResume(group, text, isPaused) {
   const { tube } = view;
   const [verb, effect] = isPaused ? ["Resume", "Workers get its jobs again."] : ["Pause", "Workers get none of its jobs. Other groups continue."];
   const target = `the group ${text} of ${tube}`;
   if (await agrees(verb, target, effect)) {
+    /** @type {{warnings: string[]}} */
     const { warnings } = await api("POST", "pause-group", { tube, group, time: isPaused ? 0 : $("pause-time").value });
     return [`${verb}d ${target}.`, ...warnings.map((warning) => `Warning: ${warning}.`)].join(" ");
   }
 }
 
+/** @param {HTMLElement} row @param {Group} group */
 function drawGroup(row, { name, text: escaped, jobs, batch_left, reserved, closed, blocker, blocked_ms }) {
   const text = visible(name) || escaped;
   const isPaused = closed?.cause === "pause";
@@ -38,9 +41,11 @@ function drawGroup(row, { name, text: escaped, jobs, batch_left, reserved, close
   Object.assign(pause, { hidden: !name, onclick: action(() => pauseOrResume(name, text, isPaused)) });
 }
 
-function draw({ chosen }, lists) {
+/** @param {Overview} overview @param {Groups} lists */
+function draw(overview, lists) {
   $("groups").hidden = !lists;
   if (!lists) return;
+  const { chosen } = overview;
   const groups = new Map([...lists.blocked, ...lists.largest, ...lists.closed].map((group) => [group.text, group]));
   drawRows($("group-rows"), "group-row", [...groups.values()], (group) => group.text, drawGroup);
   const { count: total, blocked, closed, jobs } = chosen.groups;
@@ -54,10 +59,11 @@ function draw({ chosen }, lists) {
   setText($("groups-note"), notes.filter(Boolean).join(" "));
 }
 
+/** @type {View} */
 export default {
   id: "groups",
   isShown: () => !view.name && view.tube,
-  enter: () => draw({}),
+  enter: () => draw(null, null),
   load: ({ chosen }) => chosen?.groups && api("GET", "groups", { tube: view.tube }),
   draw,
 };

@@ -3,9 +3,11 @@
 import { action } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { past } from "./page_graphs.js";
-import { api, refresh } from "./page_state.js";
+import { bindControl } from "./page_links.js";
+import { api } from "./page_state.js";
 import { count } from "./page_text.js";
 
+/** @param {User} user */
 function drawUser({ name, is_admin, has_session }) {
   document.body.classList.toggle("read-only", !is_admin);
   setText($("user"), name);
@@ -14,12 +16,14 @@ function drawUser({ name, is_admin, has_session }) {
   $("logout").hidden = !has_session;
 }
 
+/** @param {KeptHistory} history */
 function drawRange({ total, step_ms }) {
   const minutes = (total.due.length * step_ms) / 60000;
   setText($("day"), `Last ${minutes < 120 ? count(minutes, "minute") : count(Math.round(minutes / 60), "hour")}`);
   $("range").hidden = false;
 }
 
+/** @param {string} tone @param {string} text @param {string[]} troubles */
 function drawVerdict(tone, text, troubles) {
   $("verdict").className = tone;
   setText($("verdict"), text);
@@ -27,6 +31,7 @@ function drawVerdict(tone, text, troubles) {
 }
 
 // The roles of the last overview may no longer be true, so none of them stays.
+/** @param {Error} error @param {Outage} outage */
 export function drawOutage(error, { outage }) {
   drawVerdict("bad", outage ? "No leader" : "No answer", [outage?.advice ?? error.message]);
   drawRows($("members"), "member", outage?.members ?? [], (m) => m.name, (row, m) => {
@@ -35,6 +40,13 @@ export function drawOutage(error, { outage }) {
   });
 }
 
+// The server needs many seconds to find that no leader replies. It costs no request to say so earlier.
+export function drawSilence() {
+  drawVerdict("weak", "Waiting for an answer", []);
+  $("members").replaceChildren();
+}
+
+/** @param {Cluster} cluster */
 function drawCluster({ name, members, survives, problem, expiry }) {
   const troubles = members.filter((m) => m.trouble).map((m) => `${m.name}: ${m.trouble}`);
   if (troubles.length) troubles.push("'coolbeans doctor' prints the fix.");
@@ -51,8 +63,9 @@ function drawCluster({ name, members, survives, problem, expiry }) {
 }
 
 $("logout").onclick = action(() => api("POST", "logout").then(() => location.reload()));
-$("range").onchange = refresh;
+bindControl("range");
 
+/** @type {View} */
 export default {
   id: "header",
   isShown: () => true,

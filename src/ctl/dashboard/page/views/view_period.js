@@ -1,18 +1,22 @@
 // The period that selects the failed, retrying or finished jobs, in the browser's zone.
 
 import { $, setText } from "./page_draw.js";
-import { hasPeriod, linkTo, selectors } from "./page_links.js";
+import { go, hasPeriod, linkWith } from "./page_links.js";
 import { refresh, view } from "./page_state.js";
 import { timeOfDay } from "./page_text.js";
 
-const ENDS = { since: "from", until: "to" };
+const ENDS = /** @type {const} */ (["since", "until"]);
+const LABELS = { since: "from", until: "to" };
 
+/** @param {string} text */
 const isTime = (text) => /^\d{1,11}$/.test(text);
-const linkWith = (period) => linkTo(view.tube, { view: view.name, ...selectors(), ...period });
-const localOf = (seconds) => timeOfDay(seconds * 1000).replace(" ", "T");
-const dateOf = (end) => (isTime(view[end]) ? new Date(view[end] * 1000) : new Date());
+/** @param {number | string} seconds */
+const localOf = (seconds) => timeOfDay(Number(seconds) * 1000).replace(" ", "T");
+/** @param {"since" | "until"} end */
+const dateOf = (end) => (isTime(view[end]) ? new Date(Number(view[end]) * 1000) : new Date());
 
 // An hour repeats when daylight saving ends, so a time keeps its offset if it can.
+/** @param {"since" | "until"} end */
 function secondsOf(end) {
   const { value } = $(end);
   if (!value) return "";
@@ -21,9 +25,9 @@ function secondsOf(end) {
 }
 
 function findProblem() {
-  for (const [end, label] of Object.entries(ENDS)) {
+  for (const end of ENDS) {
     if (view[end] && !isTime(view[end])) return [end, `The address has no valid “${end}”, which is a Unix time in seconds. Set the period again.`];
-    if (!$(end).validity.valid) return [end, `The time “${label}” is incomplete or invalid. Enter a date and a time, or clear the period.`];
+    if (!$(end).validity.valid) return [end, `The time “${LABELS[end]}” is incomplete or invalid. Enter a date and a time, or clear the period.`];
   }
   return view.since && view.until && Number(view.since) > Number(view.until) ? ["until", "The period ends before it begins."] : [];
 }
@@ -31,7 +35,7 @@ function findProblem() {
 // A time that is half typed must not widen the selection, so nothing is selected meanwhile.
 function validate() {
   const [invalid, problem = ""] = findProblem();
-  for (const end of Object.keys(ENDS)) $(end).ariaInvalid = end === invalid;
+  for (const end of ENDS) $(end).ariaInvalid = String(end === invalid);
   setText($("period-problem"), problem);
   setText($("period-scope"), view.since || view.until || problem ? "This period" : "");
   document.body.classList.toggle("bad-period", Boolean(problem));
@@ -39,10 +43,12 @@ function validate() {
   view.periodProblem = problem;
 }
 
-function enter() {
+const draw = () => ($("period-scope").href = linkWith({ since: "", until: "" }));
+
+function select() {
+  draw();
   setText($("period-title"), view.name === "finished" ? "Finished" : "Last failure");
-  $("period-scope").href = linkWith({ since: "", until: "" });
-  for (const end of Object.keys(ENDS)) {
+  for (const end of ENDS) {
     // Setting the same time again would interrupt typing.
     if (!$(end).matches(":focus") || secondsOf(end) !== view[end]) $(end).value = isTime(view[end]) ? localOf(view[end]) : "";
     const parts = new Intl.DateTimeFormat("en", { timeZoneName: "short" }).formatToParts(dateOf(end));
@@ -52,16 +58,16 @@ function enter() {
 }
 
 function onEdit() {
-  const ends = Object.keys(ENDS);
-  const isChanged = ends.some((end) => secondsOf(end) !== (isTime(view[end]) ? view[end] : ""));
-  if (isChanged && ends.every((end) => $(end).validity.valid)) location.replace(linkWith({ since: secondsOf("since"), until: secondsOf("until") }));
+  const isChanged = ENDS.some((end) => secondsOf(end) !== (isTime(view[end]) ? view[end] : ""));
+  if (isChanged && ENDS.every((end) => $(end).validity.valid)) go(linkWith({ since: secondsOf("since"), until: secondsOf("until") }), { replaces: true });
   else validate();
 }
 
 // A field reports no change while it is incomplete.
-for (const end of Object.keys(ENDS)) Object.assign($(end), { onchange: onEdit, onkeyup: onEdit, onblur: onEdit });
+for (const end of ENDS) Object.assign($(end), { onchange: onEdit, onkeyup: onEdit, onblur: onEdit });
 $("period-scope").onclick = () => {
-  if ($("period-scope").hash === location.hash) enter(); // only the fields have something to clear
+  if ($("period-scope").hash === location.hash) select(); // only the fields have something to clear
 };
 
-export default { id: "period", isShown: hasPeriod, enter, draw() {} };
+/** @type {View} */
+export default { id: "period", isShown: hasPeriod, select, draw };

@@ -3,11 +3,15 @@
 import { action, agrees } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { openJob } from "./page_job.js";
-import { linkTo } from "./page_links.js";
-import { api, refresh, view } from "./page_state.js";
+import { bindControl, linkTo } from "./page_links.js";
+import { drawPages, rowsBefore } from "./page_pages.js";
+import { api, serverTime, view } from "./page_state.js";
 import { count, time } from "./page_text.js";
 
+const SCHEDULES_SHOWN = 25; // as in the route
+
 // The request has the number of manual runs that the row showed, so a repeated one puts no second job.
+/** @param {Schedule} schedule */
 async function runNow({ name, tube, blocker, counts }) {
   if (blocker) {
     const reason = `The schedule ${name} cannot run now: it has --overlap skip, and this job is unfinished.`;
@@ -19,6 +23,7 @@ async function runNow({ name, tube, blocker, counts }) {
   }
 }
 
+/** @param {Schedule} schedule @param {string} verb */
 async function pauseOrResume({ name, tube, paused }, verb) {
   const effect = paused
     ? `It puts jobs into ${tube} again from its next due time. No run of the pause is made up.`
@@ -29,25 +34,26 @@ async function pauseOrResume({ name, tube, paused }, verb) {
   }
 }
 
+/** @param {HTMLElement} row @param {Schedule} schedule */
 function drawSchedule(row, schedule) {
   const { name, tube, every, cron, zone, paused, blocker, last_due: last, last_event: event, next: [next] } = schedule;
-  const { last_job: job, last_job_state: state, last_job_tube: jobTube } = schedule;
+  const { last_job: job, last_job_state: state, last_job_end: end, last_job_tube: jobTube, failed_job: failedJob } = schedule;
   const when = every ? `every ${every}` : `${cron} ${zone}`;
   const verb = paused ? "Resume" : "Pause";
   fill(row, {
     name,
     tube,
-    problem: ["failed", "retrying"].includes(state) ? state : last && event !== "run" ? event : "",
-    job: job ? `${job} (${state ?? "unknown"})` : "–",
+    problem: [["failed", "retrying"].includes(state) && state, failedJob && "failed", last && event !== "run" && event].find(Boolean) ?? "",
+    job: job ? `${job} (${end ?? state ?? "unknown"})` : "–",
     blocker: blocker ? `job ${blocker}` : "",
     when,
     summary: `${tube} · ${when}`,
-    last: last ? `${["run", "late"].includes(event) ? "ran" : event} ${time(Math.max(0, Date.now() - Date.parse(last)))} ago` : "–",
-    next: next ? `in ${time(Math.max(0, Date.parse(next) - Date.now()))}` : "paused",
+    last: last ? `${["run", "late"].includes(event) ? "ran" : event} ${time(Math.max(0, serverTime() - Date.parse(last)))} ago` : "–",
+    next: next ? `in ${time(Math.max(0, Date.parse(next) - serverTime()))}` : "paused",
     verb,
   });
   row.title = `${name}\nLast: ${last ?? "none"}\nNext: ${next ?? "none"}`;
-  row.querySelector(".skipping").hidden = !blocker || paused || event !== "skipped";
+  row.querySelector(".skipping").toggleAttribute("hidden", !blocker || paused || event !== "skipped");
   const [runsLink, blockerLink, tubeLink, jobLink] = row.querySelectorAll("a");
   runsLink.href = linkTo("", { view: "finished", schedule: name });
   blockerLink.href = linkTo(tube, { job: blocker });
@@ -59,21 +65,24 @@ function drawSchedule(row, schedule) {
   Object.assign(pause, { ariaLabel: `${verb}: ${name}`, onclick: action(() => pauseOrResume(schedule, verb)) });
 }
 
-function drawSchedules({ schedules, total }) {
+/** @param {{schedules: Schedule[], total: number, matches: number}} page */
+function drawSchedules({ schedules, total, matches }) {
   drawRows($("schedule-rows"), "schedule-row", schedules, (schedule) => schedule.name, drawSchedule);
+  drawPages("schedule-pages", SCHEDULES_SHOWN, matches, "schedule");
   const mismatch = schedules.find((schedule) => schedule.zone_mismatch);
   setText($("schedules-note"), [
     !total && "There are no schedules. 'coolbeans schedule set' adds one.",
-    total > schedules.length && `${schedules.length} of ${count(total, "schedule")}.`,
+    total > matches && `The search finds ${matches} of ${count(total, "schedule")}.`,
     mismatch && `The leader planned ${mismatch.name} with other data for ${mismatch.zone} than the dashboard's host has. Install the same tzdata on all hosts.`,
   ].filter(Boolean).join(" "));
 }
 
-$("schedule-filter").oninput = refresh;
+bindControl("schedule-filter", "page");
 
+/** @type {View} */
 export default {
   id: "schedules",
   isShown: () => view.name === "schedules",
-  load: () => api("GET", "schedules", { filter: $("schedule-filter").value.trim() }),
+  load: () => api("GET", "schedules", { contains: view["schedule-filter"].trim(), from: rowsBefore(SCHEDULES_SHOWN), partial: 1 }),
   draw: (_overview, page) => drawSchedules(page),
 };

@@ -5,6 +5,7 @@ import { drawGraph, past, pointsOf } from "./page_graphs.js";
 import { linkTo } from "./page_links.js";
 import { number, time } from "./page_text.js";
 
+/** @type {{key: string, label: string, tab?: string, format?: Format}[]} */
 const CARDS = [
   { key: "runs_per_min", label: "Runs/min", tab: "activity" },
   { key: "failed", label: "Failed", tab: "failed" },
@@ -16,6 +17,7 @@ const CARDS = [
   { key: "oldest_due_ms", label: "Oldest ready", format: (ms) => (ms ? time(ms) : "–") },
 ];
 
+/** @type {View} */
 export default {
   id: "totals",
   isShown: () => true,

@@ -2,15 +2,17 @@
 
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { drawGraph, past, periodOf, pointsOf } from "./page_graphs.js";
-import { linkTo, onControl } from "./page_links.js";
+import { bindControl, go, linkTo } from "./page_links.js";
+import { drawPages, rowsBefore } from "./page_pages.js";
 import { view } from "./page_state.js";
 import { number, size, time } from "./page_text.js";
 
-export function describeMatches({ tubes, matches }) {
-  if (!matches) return "No tube has that in its name.";
-  return matches > tubes.length ? `${tubes.length} of ${number(matches)} tubes. Search for the others.` : "";
-}
+export const TUBES_SHOWN = 50; // as in the overview
 
+/** @param {number} matches */
+export const describeMatches = (matches) => (matches ? "" : "No tube has that in its name.");
+
+/** @param {Overview} overview */
 function drawTubes({ tubes, matches }) {
   drawRows($("tube-rows"), "tube-row", tubes, (tube) => tube.name, (row, tube) => {
     fill(row, {
@@ -25,26 +27,29 @@ function drawTubes({ tubes, matches }) {
       bytes: tube.bytes ? size(tube.bytes) : "–",
     });
     Object.assign(row.querySelector("a"), { href: linkTo(tube.name), title: tube.name });
-    row.setAttribute("aria-current", tube.name === view.tube);
+    row.setAttribute("aria-current", String(tube.name === view.tube));
     row.classList.toggle("bad", tube.diagnosis?.concern === "trouble");
     Object.assign(row.querySelector("small"), { className: tube.diagnosis?.concern ?? "", title: tube.facts });
     row.onclick = (event) => {
       if (event.ctrlKey || event.metaKey) return; // opens a tab
       event.preventDefault(); // the link may be older than the controls
-      location.hash = linkTo(tube.name);
+      go(linkTo(tube.name));
     };
     drawGraph(row, pointsOf(past.history?.tubes.get(tube.name), (sample) => sample.tubes.get(tube.name)?.ready), number, "Ready");
   });
   setText($("trend"), `Ready, last ${periodOf(pointsOf(past.history?.total.due, () => 0))}`);
-  setText($("tubes-note"), describeMatches({ tubes, matches }));
+  setText($("tubes-note"), describeMatches(matches));
+  drawPages("tube-pages", TUBES_SHOWN, matches, "tube", "tubes-page");
 }
 
-$("filter").oninput = $("sort").onchange = onControl;
+bindControl("filter", "tubes-page");
+bindControl("sort", "tubes-page");
 
+/** @type {View} */
 export default {
   id: "tubes",
   isShown: () => !view.name,
-  enter: () => view.tube || document.querySelector('[aria-current="true"] a')?.focus({ preventScroll: true }),
-  query: () => ({ filter: $("filter").value.trim(), sort: $("sort").value }),
+  enter: () => view.tube || $("tube-rows").querySelector('[aria-current="true"]')?.querySelector("a").focus({ preventScroll: true }),
+  query: () => ({ filter: view.filter.trim(), sort: view.sort, from: rowsBefore(TUBES_SHOWN, "tubes-page") }),
   draw: drawTubes,
 };
