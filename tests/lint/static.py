@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Runs clang-tidy, shellcheck, flake8 and `php -l` on the files created after release 0.2.0, the static analyzer on
-those in src/, mypy on those in scripts/, and phpcs on the Laravel package. Older files are exempt, also if
-they have moved. A C file is checked again only if it, or a header that it names, has changed since the last release.
+those in src/, mypy on those in scripts/, phpcs on the Laravel package, and ESLint and TypeScript on the
+dashboard's page. Older files are exempt, also if they have moved.
+A C file is checked again only if it, or a header that it names, has changed since the last release.
 
 usage: static.py BUILD_DIR [--all | FILE...] | --self-test
 """
@@ -24,6 +25,9 @@ RELEASE = releases.TABLE["0.2.0"].commit
 SKIPPED = 77
 CLANG_TIDY = shutil.which("clang-tidy-22")  # each version has other checks
 HAS_PHPCS = shutil.which("phpcs") is not None  # Debian 13 has no package of it
+PAGE = "src/ctl/dashboard/page"
+NODE_TOOLS = ROOT / "tests/lint/js/node_modules/.bin"
+HAS_NODE_TOOLS = (NODE_TOOLS / "tsc").exists()
 ANALYZER = "clang-analyzer-*" + "".join(f",-clang-analyzer-{name}" for name in (
     "security.insecureAPI.DeprecatedOrUnsafeBufferHandling",  # asks for Annex K, which glibc does not have
     "optin.performance.Padding",  # is about speed only
@@ -92,6 +96,16 @@ def flake8(root, names):
     return (done.stdout or done.stderr or "flake8: failed").splitlines(keepends=True) if done.returncode else []
 
 
+def check_page(root, names):
+    """Returns the findings in the dashboard's scripts. Types cross files, so it checks all of them or none."""
+    if not HAS_NODE_TOOLS or not any(name.startswith(f"{PAGE}/") for name in names):
+        return ""
+    commands = ([NODE_TOOLS / "eslint", "--config", ROOT / "tests/lint/js/eslint.config.js", "--max-warnings=0", PAGE],
+                [NODE_TOOLS / "tsc", "--project", PAGE])
+    runs = [subprocess.run(command, cwd=root, capture_output=True, text=True, check=False) for command in commands]
+    return "".join(done.stdout or done.stderr or "failed" for done in runs if done.returncode)
+
+
 def check(root, names, build):
     """Returns the output for each file that has findings."""
     headers = [name for name in names if name.endswith(".h")]
@@ -106,6 +120,8 @@ def check(root, names, build):
     for line in flake8(root, [name for name in names if name.endswith(".py")]):
         name = line.partition(":")[0]
         found[name] = found.get(name, "") + line
+    if text := check_page(root, names):
+        found[PAGE] = text
     return found
 
 
@@ -129,7 +145,11 @@ def self_test():
             (root / name).write_text(text)
         commands = [{"directory": folder, "file": name, "command": f"cc -c {name}"} for name in samples]
         (root / "compile_commands.json").write_text(json.dumps(commands))
-        found = check(root, list(samples), root)
+        (root / PAGE).mkdir(parents=True)
+        shutil.copy(ROOT / PAGE / "tsconfig.json", root / PAGE)
+        (root / PAGE / "a.js").write_text("export const f = (untyped) => (document.body.innerHTML = untyped);\n")
+        found = check(root, [*samples, f"{PAGE}/a.js"], root)
+    assert not HAS_NODE_TOOLS or all(word in found[PAGE] for word in ("TS7006", "no-restricted")), found.get(PAGE)
     for name, (_, expected) in samples.items():
         assert expected in found.get(name, "") if expected else name not in found, (name, found.get(name))
 
@@ -146,6 +166,8 @@ def main():
         return SKIPPED
     if not CLANG_TIDY:
         print("clang-tidy-22 is missing, so C files are not checked")
+    if not HAS_NODE_TOOLS:
+        print("ESLint and TypeScript are missing, so the dashboard's scripts are not checked; run scripts/setup")
     if not HAS_PHPCS:
         print("phpcs is missing, so only the syntax of the Laravel package is checked")
     found = check(ROOT, names, pathlib.Path(sys.argv[1]).resolve())
