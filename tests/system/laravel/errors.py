@@ -28,6 +28,18 @@ def each_attempt_has_its_text(options):
         wait_for_texts(app, job, "    Fatal error: Allowed memory size", 1)
 
 
+def a_query_begins_with_the_drivers_message(options):
+    with application(options) as app:
+        job = int(app.php("""echo Queue::push(new Task('a'));
+                             try {
+                                 Illuminate\\Support\\Facades\\DB::select('select * from nobody where a = ?', ['Ann']);
+                             } catch (Throwable $error) {
+                                 Queue::pop()->fail($error);
+                             }"""))
+        first, rest = until("the text", PATIENCE_S, lambda: app.tool.json("show", job).get("error")).split("\n", 1)
+        check(first.endswith("no such table: nobody") and "Ann" in rest, f"{first}\n{rest}")
+
+
 def a_worker_needs_no_put(options):
     producer, worker = free_address(), free_address()
     listeners = ["--namespace", f"shop={producer}", "--namespace", f"shop={worker},may=work"]
@@ -58,4 +70,5 @@ def beanstalkd_gets_none(options):
 
 
 if __name__ == "__main__":
-    testing.main([each_attempt_has_its_text, a_worker_needs_no_put, beanstalkd_gets_none])
+    testing.main([each_attempt_has_its_text, a_query_begins_with_the_drivers_message, a_worker_needs_no_put,
+                  beanstalkd_gets_none])
