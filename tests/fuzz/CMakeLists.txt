@@ -20,7 +20,7 @@ cb_fuzz(fuzz_typed
   SOURCES fuzz_typed.c ${ctl}/cli/ctl_text.c ${ctl}/cli/ctl_time.c ${ctl}/client/ctl_policy_draft.c
           ${ctl}/client/ctl_policy_path.c
           ${ctl}/client/ctl_policy_text.c ${ctl}/cmd/schedule/placeholders.c ${ctl}/cmd/schedule/words.c
-          ${ctl}/jobs/ctl_body.c ${ctl}/jobs/ctl_filter.c ${ctl}/jobs/ctl_payload.c
+          ${ctl}/dashboard/server/dashboard_error.c ${ctl}/jobs/ctl_body.c ${ctl}/jobs/ctl_filter.c ${ctl}/jobs/ctl_payload.c
   LINK cb_base cb_sys PRIVATE PkgConfig::JANSSON)
 cb_fuzz(fuzz_work_link
   SOURCES fuzz_work_link.c ${ctl}/cmd/work/work_link.c ${ctl}/cmd/work/work_slot.c LINK cb_beanstalk)

@@ -1,12 +1,14 @@
 /* Feeds any text to the parsers of what people type: durations, --where, policy files, and a
  * schedule's words and placeholders. What is printed must read back as the same bytes. It also
- * feeds the text to the reader of frameworks' job bodies. */
+ * feeds the text to the reader of frameworks' job bodies, and to the rule for kinds of errors. */
 #include "common/base/cb_duration.h"
 #include "common/base/cb_mem.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/cli/ctl_time.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/cmd/schedule/placeholders.h"
 #include "ctl/cmd/schedule/words.h"
+#include "ctl/dashboard/server/dashboard_error.h"
 #include "ctl/jobs/ctl_filter.h"
 #include "ctl/jobs/ctl_payload.h"
 #include "fuzz/pieces.h"
@@ -103,6 +105,29 @@ static void try_time(struct cb_span in)
     cb_free(text);
 }
 
+static uint64_t kind_of(struct cb_span text)
+{
+    struct cb_span rest = text;
+    return dashboard_error_hash(text, ctl_text_take_line(&rest));
+}
+
+/* Whatever else a command prints, its last line tells two causes apart, but not two ids. */
+static void try_error(struct cb_span in)
+{
+    (void)kind_of(in);
+    static const char *const ends[] = {"a 1 is down", "a 2 is down", "a 1 is gone"};
+    uint64_t kinds[3];
+    for (size_t i = 0; i < 3; i++) {
+        struct cb_buf text = CB_BUF_NULL;
+        cb_buf_append_str(&text, "exit status 1: is\n");
+        cb_buf_append(&text, in.ptr, in.len);
+        cb_buf_printf(&text, "\n%s", ends[i]);
+        kinds[i] = kind_of(cb_buf_span(&text));
+        cb_buf_fini(&text);
+    }
+    CB_ASSERT(kinds[0] == kinds[1] && kinds[0] != kinds[2]);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct cb_span rest = cb_span(data, size), first;
@@ -114,6 +139,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         try_placeholders(first);
     }
     try_policies(cb_span(data, size));
+    try_error(cb_span(data, size));
     CB_ASSERT(ctl_payload_arguments(cb_span(data, size)).len <= CTL_PAYLOAD_TEXT_MAX);
     CB_ASSERT(ctl_payload_error(cb_span(data, size)).len <= CTL_PAYLOAD_TEXT_MAX);
     return 0;

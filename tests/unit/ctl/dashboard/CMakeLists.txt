@@ -1,3 +1,4 @@
+cb_test(test_dashboard_error SOURCES test_dashboard_error.c LINK ctl_dashboard ctl_commands)
 cb_test(test_dashboard_events SOURCES test_dashboard_events.c LINK ctl_dashboard)
 cb_test(test_dashboard_guard SOURCES test_dashboard_guard.c LINK ctl_dashboard)
 cb_test(test_dashboard_history SOURCES test_dashboard_history.c LINK ctl_dashboard)
