@@ -1,5 +1,6 @@
 /* The invariants of each feature. */
 #include "node/jsm/features/activity.h"
+#include "node/jsm/features/activity_hosts.h"
 #include "node/jsm/features/capacity.h"
 #include "node/jsm/features/event.h"
 #include "node/jsm/features/expiry.h"
@@ -75,6 +76,22 @@ static void check_activities(struct check *c)
     CHECK(c, n == all->n_live && all->ended_by_name.len <= JSM_ACTIVITY_ENDED_MAX);
     check_block(&c->memory.jobs, sizeof(*all));
     check_map(c, &all->ended_by_name);
+}
+
+static void check_hosts(struct check *c)
+{
+    check_block(&c->memory.jobs, sizeof(*c->m->hosts));
+    for (size_t i = 0; i < JSM_HOST_SCOPES; i++) {
+        const struct jsm_host_table *table = &c->m->hosts->of[i];
+        size_t n = 0;
+        CB_LIST_FOREACH(it, &table->rows)
+        {
+            check_block(&c->memory.jobs, sizeof(struct jsm_host_row));
+            n++;
+        }
+        CHECK(c, n == table->by_key.len && n <= JSM_HOST_ROWS_MAX);
+        check_map(c, &table->by_key);
+    }
 }
 
 static void check_expiry(struct check *c)
@@ -619,6 +636,7 @@ void check_features(struct check *c)
     check_block(&c->memory.jobs, sizeof(*c->m->listener));
     check_block(&c->memory.jobs, sizeof(*c->m->lease));
     check_activities(c);
+    check_hosts(c);
     check_expiry(c);
     check_extras(c);
     check_failures(c);

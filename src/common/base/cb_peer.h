@@ -31,4 +31,18 @@ static inline struct cb_span cb_peer_host(const char *peer)
     return at != NULL ? cb_span_str(at + 1) : CB_SPAN_NULL;
 }
 
+/* Returns what all clients of one host have in common: the host's name, or else the address without
+ * its port. It is empty if both are. */
+static inline struct cb_span cb_peer_host_or_ip(struct cb_span address, struct cb_span host)
+{
+    if (host.len > 0) {
+        return host;
+    }
+    size_t end = address.len;
+    while (end > 0 && address.ptr[end - 1] != ':') {
+        end--;
+    }
+    return end > 0 ? cb_span(address.ptr, end - 1) : address;
+}
+
 #endif

@@ -46,12 +46,24 @@ static const struct wire_field row_fields[] = {
 };
 static const struct wire_table row = WIRE_TABLE(worker_row, row_fields, NULL);
 
+static const struct wire_field host_fields[] = {
+    [1] = WIRE_SPAN(wire_host_row, name, CB_PEER_MAX),
+    [2] = WIRE_FIELD(wire_host_row, runs),
+    [3] = WIRE_FIELD(wire_host_row, failures),
+    [4] = WIRE_FIELD(wire_host_row, minute_runs),
+    [5] = WIRE_FIELD(wire_host_row, minute_failures),
+};
+static const struct wire_table host = WIRE_TABLE(host_row, host_fields, NULL);
+
 static const struct wire_field page_fields[] = {
     [1] = WIRE_GROWING(wire_worker_page, workers, WIRE_WORKER_ROWS_MAX, row),
     [2] = WIRE_FIELD(wire_worker_page, next_session),
     [3] = WIRE_FIELD(wire_worker_page, next_connection),
     [4] = WIRE_FIELD(wire_worker_page, total),
     [5] = WIRE_FIELD(wire_worker_page, unlisted),
+    [6] = WIRE_LIST(wire_worker_page, hosts, n_hosts, .table = &host),
+    [7] = WIRE_FIELD(wire_worker_page, host_window_s),
+    [8] = WIRE_FIELD(wire_worker_page, hosts_incomplete),
 };
 static const struct wire_table page = WIRE_TABLE(worker_page, page_fields, NULL);
 /* clang-format on */

@@ -10,6 +10,7 @@
 #define WIRE_JOBS_LIST_WORKERS "/coolbeans.v1.Jobs/ListWorkers"
 #define WIRE_WORKER_ROWS_MAX 512 /* keeps a page with the longest names below 2 MiB */
 #define WIRE_WORKER_ITEMS_MAX 8  /* limits the tubes and the jobs of a row */
+#define WIRE_HOST_ROWS_MAX 200
 
 struct wire_worker_query {
     uint64_t cluster;
@@ -33,10 +34,18 @@ struct wire_worker_row {
     uint32_t n_tubes, n_jobs;
 };
 
+struct wire_host_row {
+    struct cb_span name;
+    uint64_t runs, failures, minute_runs, minute_failures;
+};
+
 struct wire_worker_page {
     struct wire_worker_row *workers;
     uint32_t n_workers, cap_workers;
     uint64_t next_session, next_connection, total, unlisted;
+    struct wire_host_row hosts[WIRE_HOST_ROWS_MAX];
+    uint32_t n_hosts, host_window_s;
+    bool hosts_incomplete;
     struct wire_arena *arena;
 };
 

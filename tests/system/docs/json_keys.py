@@ -91,6 +91,7 @@ def every_key(options):
         compare("show", keys([*shown, *groups, *(listed["jobs"] for listed in lists)]))
         tubes = c.tool.json("tubes", c.via_nodes)
         compare("tubes", {*tubes, *keys(tubes["tubes"])})
+        compare("workers", {key for key in keys(c.tool.json("workers", c.via_nodes)) if key.startswith("hosts")})
         compare("doctor", keys(c.tool.json("doctor", c.via_nodes, code=None)))
         compare("status", keys(c.tool.json("status", f"--nodes={c.grpc['n1']},{other.grpc['n1']}", code=None)))
 

@@ -9,6 +9,7 @@ set_tests_properties(jobs_commands PROPERTIES COST 10) # a slow quick test must 
 cb_system_test(everyday e2e)
 cb_system_test(failures e2e)
 cb_system_test(groups e2e)
+cb_system_test(hosts e2e)
 cb_system_test(selections e2e)
 cb_system_test(times e2e)
 cb_system_test(page e2e)

@@ -42,6 +42,32 @@ static void add_row(void *rows, const struct wire_worker_row *w)
     }
 }
 
+static void append_runs(struct cb_buf *row, uint64_t runs, uint64_t failures)
+{
+    cb_buf_printf(row, "\t%" PRIu64 "\t%" PRIu64, runs, failures);
+}
+
+static void print_hosts(struct cb_buf *out, const struct ctl_hosts *hosts)
+{
+    if (hosts->n == 0) {
+        return;
+    }
+    struct cli_table table = {.align = "<>"};
+    uint32_t minutes = hosts->window_s / 60;
+    cb_buf_printf(&table.rows,
+                  "HOST\tWORKERS\tRUNS/%" PRIu32 "M\tFAILED/%" PRIu32 "M\tRUNS/1M\tFAILED/1M\n",
+                  minutes, minutes);
+    for (const struct ctl_host *h = hosts->rows; h < hosts->rows + hosts->n; h++) {
+        append_address(&table.rows, cb_span_str(h->name));
+        cb_buf_printf(&table.rows, "%" PRIu64, h->workers);
+        append_runs(&table.rows, h->runs, h->failures);
+        append_runs(&table.rows, h->minute_runs, h->minute_failures);
+        cb_buf_append_str(&table.rows, "\n");
+    }
+    cli_table_flush(&table, out);
+    cb_buf_append_str(out, "\n");
+}
+
 static bool print_table(struct cli *cli, struct ctl_queue *q, const char *tube)
 {
     struct cli_table table = {.align = "<<<<<<>"};
@@ -52,9 +78,16 @@ static bool print_table(struct cli *cli, struct ctl_queue *q, const char *tube)
         cb_buf_fini(&table.rows);
         return false;
     }
+    print_hosts(&cli->out, &all.hosts);
     cli_table_flush(&table, &cli->out);
+    cli_flush(cli);
+    if (all.hosts.window_s == 0) {
+        fputs("The runs of each host are unknown until the leader is upgraded to 0.10.0.\n",
+              stderr);
+    } else if (all.hosts.is_incomplete) {
+        fputs("There are too many hosts or tubes to show every host with all its runs.\n", stderr);
+    }
     if (all.unlisted > 0) {
-        cli_flush(cli);
         fprintf(stderr, "Not listed: %" PRIu64 " polling worker%s without a job so far.\n",
                 all.unlisted, ctl_text_plural(all.unlisted));
     }
@@ -85,10 +118,12 @@ const struct cli_command cmd_workers = {
     .name = "workers",
     .operands = "[TUBE]",
     .most = 1,
-    .summary = "list workers with their tubes and current jobs",
-    .description = "Lists the connections that have reserved a job or waited for one, or only "
-                   "those that watch TUBE or have lately served it. RUNS and FAILED count the runs "
-                   "of the connection in all tubes.",
+    .summary = "list workers with their hosts, tubes and current jobs",
+    .description = "Lists the workers' hosts with their runs and failures of the last five minutes "
+                   "and the last minute, the most suspect first. It then lists the connections "
+                   "that have reserved a job or waited for one. With TUBE, it counts only that "
+                   "tube's runs for a host, and lists only the connections that watch it or have "
+                   "lately served it.",
     .examples = "coolbeans workers emails",
     .effect = CLI_READS,
     .scope = CLI_SCOPED,
