@@ -91,6 +91,10 @@ void lockstep_policies(struct cb_rng *rng,
                     (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("c")};
             }
         }
+        struct cb_policy_value *releases = &p.values[CB_POLICY_COUNT_RELEASES];
+        if (releases->n > 0 && cb_rng_chance(rng, level >= JSM_LEVEL_KEPT_MOVES ? 60 : 1, 100)) {
+            releases->n = CB_COUNT_RELEASES_ERRORS;
+        }
         bool has_batches = cb_policy_specs[CB_POLICY_GROUP_LAST].level <= level;
         if (cb_rng_chance(rng, 1, has_batches ? 5 : 200)) {
             add_batches(rng, &p);

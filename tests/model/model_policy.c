@@ -235,8 +235,10 @@ uint32_t model_failure(const struct model *m, const struct model_job *j, enum cb
 {
     bool is_counted = model_policy(m, j->tube, CB_POLICY_MAX_ATTEMPTS) != NULL ||
                       model_policy(m, j->tube, CB_POLICY_BACKOFF) != NULL;
+    const struct cb_policy_value *releases = model_policy(m, j->tube, CB_POLICY_COUNT_RELEASES);
+    bool only_waits = j->delay > 0 && !j->has_error;
     bool is_excused = how == CB_FAILURE_RELEASE
-                          ? model_policy(m, j->tube, CB_POLICY_COUNT_RELEASES) != NULL
+                          ? releases != NULL && (releases->n == CB_COUNT_RELEASES_NO || only_waits)
                           : j->is_blameless || j->holder->session->detached;
     return is_counted && !is_excused ? how : 0;
 }

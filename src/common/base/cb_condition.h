@@ -19,7 +19,7 @@ enum cb_condition {
  * values are causes too. 0 is unknown. The numbers are stored. */
 enum cb_cause {
     CB_CAUSE_BURY = 16,
-    CB_CAUSE_POSTPONED,       /* a release under count-releases=no, which is no failure */
+    CB_CAUSE_POSTPONED,       /* a release that count-releases makes no failure */
     CB_CAUSE_EXCEPTION,       /* see cb_condition_of_body */
     CB_CAUSE_CONNECTION_LOST, /* the cluster closed its worker's connection; no failed attempt */
 };

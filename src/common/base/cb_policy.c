@@ -96,10 +96,15 @@ const struct cb_policy *cb_policies_find(const struct cb_policies *set, struct c
 
 /* ---- encoding ---- */
 
+bool cb_policy_value_is_errors(enum cb_policy_key key, const struct cb_policy_value *v)
+{
+    return key == CB_POLICY_COUNT_RELEASES && v->n == CB_COUNT_RELEASES_ERRORS;
+}
+
 bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_value *v)
 {
     bool has_no_text = v->text.len == 0;
-    if (v->n == 0) {
+    if (v->n == 0 || cb_policy_value_is_errors(key, v)) {
         return v->second == 0 && has_no_text;
     }
     switch (cb_policy_specs[key].syntax) {
@@ -130,7 +135,10 @@ bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_val
 
 uint32_t cb_policy_value_level(enum cb_policy_key key, const struct cb_policy_value *v)
 {
-    enum { LEVEL_OF_ANY_PERIOD = 6 };
+    enum { LEVEL_OF_ANY_PERIOD = 6, LEVEL_OF_COUNTED_ERRORS = 11 };
+    if (cb_policy_value_is_errors(key, v)) {
+        return LEVEL_OF_COUNTED_ERRORS;
+    }
     bool has_new_period = key == CB_POLICY_RATE && v->n != 0 && v->second != 1 && v->second != 60 &&
                           v->second != 3600;
     return has_new_period ? LEVEL_OF_ANY_PERIOD : cb_policy_specs[key].level;

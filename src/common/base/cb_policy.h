@@ -24,7 +24,7 @@ enum cb_policy_action {
 /* What a value's members mean. Times are seconds. */
 enum cb_policy_syntax {
     CB_SYNTAX_COUNT,
-    CB_SYNTAX_YES_NO,     /* n is 1 for "no" */
+    CB_SYNTAX_YES_NO,     /* n is 1 for "no"; see also enum cb_count_releases */
     CB_SYNTAX_TUBE,       /* n is 1, and `text` the name */
     CB_SYNTAX_TIME_RANGE, /* from n to `second` */
     CB_SYNTAX_UNIQUE,     /* n is 1, and `text` the JSON path, or empty for the whole body */
@@ -34,6 +34,13 @@ enum cb_policy_syntax {
     CB_SYNTAX_KEEP_UPDATE, /* n is 1 for "update" */
     CB_SYNTAX_PATH,        /* n is 1, and `text` the JSON path */
     CB_SYNTAX_NO_YES,      /* n is 1 for "yes" */
+};
+
+/* The `n` of count-releases: which releases are failed attempts. */
+enum cb_count_releases {
+    CB_COUNT_RELEASES_YES,
+    CB_COUNT_RELEASES_NO,
+    CB_COUNT_RELEASES_ERRORS, /* all but those that have a delay and follow no error text */
 };
 
 /* Why a tube hands out no job although it is not paused. */
@@ -94,6 +101,8 @@ enum cb_policies_error {
 
 bool cb_policy_pattern_is_valid(struct cb_span pattern);
 bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_value *v);
+/* Returns true for count-releases=errors, the one value that its key's syntax lacks. */
+bool cb_policy_value_is_errors(enum cb_policy_key key, const struct cb_policy_value *v);
 /* Returns the feature level that a valid value needs. */
 uint32_t cb_policy_value_level(enum cb_policy_key key, const struct cb_policy_value *v);
 /* Returns true if the pattern matches `name`, which is a tube or another pattern. */
@@ -132,6 +141,12 @@ static inline const struct cb_policy_value *cb_policy_get(const struct cb_policy
                                                           enum cb_policy_key key)
 {
     return p != NULL ? p->effective[key] : NULL;
+}
+
+static inline enum cb_count_releases cb_policy_count_releases(const struct cb_policy *p)
+{
+    const struct cb_policy_value *v = cb_policy_get(p, CB_POLICY_COUNT_RELEASES);
+    return v != nullptr ? (enum cb_count_releases)v->n : CB_COUNT_RELEASES_YES;
 }
 
 /* `ordered` has no effect without `group`. */

@@ -13,6 +13,7 @@
 #include "ctl/client/ctl_policy_path.h"
 
 #define OFF "none"
+#define ERRORS "errors"
 #define JSON_PREFIX "json:"
 #define DIGITS "0123456789"
 #define BLANKS " \t"
@@ -163,6 +164,10 @@ parse_value(enum cb_policy_key key, char *text, struct cb_policy_value *out, str
         return parse_path(key, text, out, error);
     }
     struct cb_policy_value v = {.is_set = true};
+    if (key == CB_POLICY_COUNT_RELEASES && strcmp(text, ERRORS) == 0) {
+        *out = (struct cb_policy_value){.is_set = true, .n = CB_COUNT_RELEASES_ERRORS};
+        return true;
+    }
     bool is_off = strcmp(text, OFF) == 0 || strcmp(text, off_word(spec->syntax)) == 0;
     /* 0 is refused: a user may mean "allow nothing", but it would turn the limit off. */
     if (is_off ||
@@ -171,7 +176,8 @@ parse_value(enum cb_policy_key key, char *text, struct cb_policy_value *out, str
         return true;
     }
     refuse_value(key, text, error);
-    return CB_FAIL(error, "; give %s, or " OFF, expected[spec->syntax]);
+    return CB_FAIL(error, "; give %s%s, or " OFF, expected[spec->syntax],
+                   key == CB_POLICY_COUNT_RELEASES ? ", " ERRORS : "");
 }
 
 static const struct unit *largest_unit(uint64_t n, const struct unit *unit)
@@ -212,7 +218,7 @@ void ctl_policy_format_value(struct cb_buf *out,
         cb_buf_printf(out, "%" PRIu64, v->n);
         break;
     case CB_SYNTAX_YES_NO:
-        cb_buf_append_str(out, "no");
+        cb_buf_append_str(out, cb_policy_value_is_errors(key, v) ? ERRORS : "no");
         break;
     case CB_SYNTAX_KEEP_UPDATE:
         cb_buf_append_str(out, "update");

@@ -19,7 +19,7 @@ static const struct wording {
     [TUBE_FAILED] = {"failed", "failed",
         "Fix the cause, then redrive or delete the jobs", "jobs", " --failed", false},
     [TUBE_RETRYING] = {"retrying", "retrying",
-        "Read the errors. If workers release jobs only to wait, set count-releases=no",
+        "Read the errors. If workers release jobs only to wait, set count-releases=errors",
         "jobs", " --retrying", false},
     [TUBE_PAUSED] = {"paused", "paused", "Wait, or resume the tube", "pause", " 0", false},
     [TUBE_LOOPING] = {"looping", "looping",

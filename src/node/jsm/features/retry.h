@@ -11,7 +11,7 @@
 uint32_t jsm_retry_failure_of(const struct jsm_job *j, enum jsm_transition why);
 /* Returns true if the attempt has failed, and the tube's policy counts attempts. */
 bool jsm_retry_counts(const struct jsm_job *j, enum jsm_transition why);
-/* Returns the tube's max-attempts, or 0 if a job could be released without end. */
+/* Returns the tube's max-attempts, or 0 if a failing job could be released without end. */
 uint32_t jsm_retry_release_limit(const struct jsm_tube *t);
 /* Counts such an attempt. Returns true if it was the last, and the job is now buried or moved. */
 bool jsm_retry_count_attempt(struct jsm_job *j, enum jsm_transition why);

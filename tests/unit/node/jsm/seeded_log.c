@@ -98,6 +98,9 @@ static struct cb_policy_value any_value(struct seeded_log *l, enum cb_policy_key
     case CB_POLICY_GROUP_LAST:
         return (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("z")};
     case CB_POLICY_COUNT_RELEASES:
+        v.n = v.n > 1 && l->last_level >= JSM_LEVEL_KEPT_MOVES ? CB_COUNT_RELEASES_ERRORS
+                                                               : CB_COUNT_RELEASES_NO;
+        break;
     case CB_POLICY_ON_DUPLICATE:
     case CB_POLICY_ORDERED:
     case CB_POLICY_TURNS:
