@@ -12,8 +12,8 @@ tests:
       - { series: 'coolbeans_member_counts{job="c",instance="n1",member="n2"}', values: '1x100' }
       - { series: 'coolbeans_member_counts{job="c",instance="n1",member="n3"}', values: '1x100' }
       - { series: 'up{job="c",instance="n1"}', values: '1x100' }
-      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mail"}', values: '60x100' }
-      - { series: 'coolbeans_other_tubes_oldest_ready_job_age_seconds{job="c",instance="n1"}', values: '0x100' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n1",tube="mail"}', values: '60x100' }
+      - { series: 'coolbeans_other_tubes_longest_wait_seconds{job="c",instance="n1"}', values: '0x100' }
       - { series: 'coolbeans_elections_total{job="c",instance="n1"}', values: '1x70 2x30' }
       - { series: 'coolbeans_log_write_duration_seconds_sum{job="c",instance="n1"}', values: '0+1x100' }
       - { series: 'coolbeans_log_write_duration_seconds_count{job="c",instance="n1"}', values: '0+1000x100' }
@@ -88,8 +88,8 @@ tests:
     interval: 30s
     input_series:
       - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x100' }
-      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mail"}', values: '0+30x100' }
-      - { series: 'coolbeans_other_tubes_oldest_ready_job_age_seconds{job="c",instance="n1"}', values: '0+30x100' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n1",tube="mail"}', values: '0+30x100' }
+      - { series: 'coolbeans_other_tubes_longest_wait_seconds{job="c",instance="n1"}', values: '0+30x100' }
       - { series: 'coolbeans_elections_total{job="c",instance="n1"}', values: '0+1x100' }
       - { series: 'coolbeans_log_write_duration_seconds_sum{job="c",instance="n1"}', values: '0+50x100' }
       - { series: 'coolbeans_log_write_duration_seconds_count{job="c",instance="n1"}', values: '0+1000x100' }
@@ -157,7 +157,7 @@ tests:
       - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x120' }
       - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mail",state="ready"}', values: '500x120' }
       - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="mail"}', values: '0x120' }
-      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mail"}', values: '9000x120' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n1",tube="mail"}', values: '9000x120' }
       - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="mail",reason="rate"}', values: '1x35 0x85' }
       - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="mail",reason="concurrency"}', values: '0x35 1 0 0 1 0 0 1 0 0 1 0x74' }
     promql_expr_test:
@@ -179,7 +179,7 @@ tests:
       - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
       - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="ledger",state="ready"}', values: '500x60' }
       - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="ledger"}', values: '0x60' }
-      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="ledger"}', values: '0+60x60' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n1",tube="ledger"}', values: '0+60x60' }
       - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="ledger",reason="group"}', values: '1x60' }
       - { series: 'coolbeans_tube_group_blocked_seconds{job="c",instance="n1",tube="ledger"}', values: '0+60x40 0x20' }
       - { series: 'coolbeans_other_tubes_group_blocked_seconds{job="c",instance="n1"}', values: '0+60x40 0x20' }
@@ -203,7 +203,7 @@ tests:
       - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x120' }
       - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mail",state="ready"}', values: '500x120' }
       - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="mail"}', values: '0x120' }
-      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mail"}', values: '9000x120' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n1",tube="mail"}', values: '9000x120' }
       - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="mail",reason="expire"}', values: '1x120' }
       - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="other",reason="rate"}', values: '1x120' }
       - { series: 'coolbeans_tube_throttled{job="c",instance="n2",tube="mail",reason="rate"}', values: '1x120' }
@@ -218,8 +218,8 @@ tests:
     input_series:
       - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
       - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
-      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n2",tube="mail"}', values: '9000x60' }
       - { series: 'coolbeans_tube_own_jobs_failed{job="c",instance="n2",tube="mail"}', values: '1x60' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n2",tube="mail"}', values: '9000x60' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 30m

@@ -46,6 +46,8 @@ enum jsm_group_order {
 
 /* In all of these, `tube` is the `place` of a struct jsm_tube_view. */
 struct jsm_groups_view jsm_read_groups(const struct jsm *m, uint32_t tube);
+/* Returns the number of jobs that further workers could reserve now, in any tube. */
+uint64_t jsm_read_reservable(const struct jsm *m, uint32_t tube);
 /* Returns false if the tube has no job of that group. */
 bool jsm_read_group(const struct jsm *m,
                     uint32_t tube,

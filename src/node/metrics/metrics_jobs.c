@@ -88,6 +88,10 @@ static void write_tubes(struct cb_buf *out, const struct metrics_tubes *t)
                  "Clients that wait for a job from a tube.", AT(view.waiting));
     write_column(out, t, metrics_gauge, "coolbeans_tube_paused", "1 while a tube is paused.",
                  AT(paused));
+    write_column(out, t, metrics_gauge, "coolbeans_tube_reservable_jobs",
+                 "Ready jobs that more workers could reserve now, given the pauses, limits, order "
+                 "and batches of a tube and its groups.",
+                 AT(reservable));
     metrics_gauge(out, "coolbeans_other_tubes_jobs",
                   "Jobs by state in the tubes that have no series of their own.");
     write_states(out, "coolbeans_other_tubes_jobs", NULL, t->others.jobs);
@@ -119,6 +123,10 @@ static void write_waits(struct cb_buf *out, const struct metrics_tubes *t)
     for (const struct metrics_tube *v = t->named; v < t->named + t->n; v++) {
         metrics_sample_ns(out, name, &(struct metrics_label){"tube", v->view.name}, 1, v->wait_ns);
     }
+    metrics_gauge_ns_of(out, "coolbeans_other_tubes_longest_wait_seconds",
+                        "The longest wait in the tubes that have no series of their own, except "
+                        "throttled tubes and those with max-wait.",
+                        t->others.wait_ns);
     name = "coolbeans_tube_max_wait_seconds";
     metrics_gauge(out, name, "The max-wait of a tube's policy; absent if it has none.");
     for (const struct metrics_tube *v = t->named; v < t->named + t->n; v++) {

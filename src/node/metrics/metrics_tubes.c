@@ -209,6 +209,7 @@ static void name_best(const struct choice *c, struct ranking *r, bool *is_named)
             is_named[tube->place] = true;
             read_tube(c, tube->place, t);
             t->wait_ns = jsm_read_longest_wait_ns(c->machine, tube->place, c->elapsed_ns);
+            t->reservable = jsm_read_reservable(c->machine, tube->place);
             jsm_read_activity(c->machine, tube->place, c->elapsed_ns, &t->activity);
         }
     }
@@ -222,10 +223,9 @@ static void add_other(const struct choice *c, const struct metrics_tube *t)
     /* An alert could not tell that the old job is in a tube that allows it, which has no series. */
     if (v->throttle != CB_THROTTLE_CONCURRENCY && v->throttle != CB_THROTTLE_RATE &&
         !t->groups.is_throttled && cb_policy_get(v->policy, CB_POLICY_MAX_WAIT) == NULL) {
-        uint64_t age_ns = v->dead_letters > 0
-                              ? jsm_read_longest_wait_ns(c->machine, v->place, c->elapsed_ns)
-                              : t->age_ns;
-        out->others.age_ns = cb_max(out->others.age_ns, age_ns);
+        uint64_t wait_ns = jsm_read_longest_wait_ns(c->machine, v->place, c->elapsed_ns);
+        out->others.wait_ns = cb_max(out->others.wait_ns, wait_ns);
+        out->others.age_ns = cb_max(out->others.age_ns, v->dead_letters > 0 ? wait_ns : t->age_ns);
     }
     out->others.blocked_ns = cb_max(out->others.blocked_ns, t->groups.blocked_ns);
     out->others.count++;

@@ -21,7 +21,7 @@ struct metrics_tube {
     struct jsm_activity_view activity;
     struct diagnosis diagnosis;
     uint64_t age_ns; /* of its oldest ready job */
-    uint64_t wait_ns, failed, own_failed, paused;
+    uint64_t wait_ns, failed, own_failed, paused, reservable;
 };
 
 struct metrics_tubes {
@@ -30,6 +30,7 @@ struct metrics_tubes {
     struct {
         uint64_t count, jobs[METRICS_STATES];
         uint64_t age_ns;     /* of the oldest ready job */
+        uint64_t wait_ns;    /* the longest */
         uint64_t blocked_ns; /* the longest that a group is blocked */
         uint64_t own_failed;
         uint64_t in_trouble, stuck, alarms[ALARM_END];

@@ -347,6 +347,9 @@ static void count_held(const struct jsm_job *j, int by)
     if (j->stored_state == CB_STATE_RESERVED || jsm_group_awaits_worker(j)) {
         g->n_held += (uint32_t)by;
     }
+    if (jsm_group_awaits_worker(j)) {
+        j->tube->groups->n_awaiting_worker += (uint64_t)by;
+    }
     if (j->stored_state == CB_STATE_BURIED && !jsm_is_last_job(j)) {
         g->n_buried += (uint32_t)by;
     }

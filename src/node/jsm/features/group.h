@@ -56,7 +56,8 @@ struct jsm_group {
     struct jsm_rank rank;
     uint64_t offer_id; /* of its job that may run now, or 0 */
     struct cb_heap_node by_rank, by_offer, by_size, by_blocked, by_closed;
-    uint32_t n_closed; /* its ready jobs while its gate is closed; otherwise 0 */
+    uint32_t n_closed;     /* its ready jobs while its gate is closed; otherwise 0 */
+    uint32_t n_reservable; /* its ready jobs, as far as its limit and rate let them run now */
     struct jsm_group_count count;
     uint32_t n_jobs, n_reserved;
     uint32_t n_held;             /* the reserved jobs, and those that wait for their worker */
@@ -105,6 +106,9 @@ struct jsm_groups {
     struct cb_list holding; /* the struct jsm_last_jobs that have held jobs */
     uint64_t n_jobs, n_reserved, n_throttled;
     uint64_t n_held_last; /* the sum of their n_held */
+    uint64_t n_awaiting_worker;
+    uint64_t n_reservable; /* the sum over its groups; no result depends on it */
+    bool must_recount;     /* that sum, because a new rate need not make the groups stale */
 };
 
 /* ---- group.c: membership ---- */
@@ -186,6 +190,9 @@ void jsm_group_rank(struct jsm_group *g);
 struct jsm_job *jsm_groups_next(const struct jsm_tube *t);
 /* Returns the first by priority and id of the jobs that may run now. Needs a next job. */
 struct jsm_job *jsm_groups_oldest(const struct jsm_tube *t);
+/* Returns the number of grouped jobs that further workers could reserve. It visits the groups only
+ * in the first call after a change of `group-rate`. */
+uint64_t jsm_groups_reservable(const struct jsm_tube *t);
 /* Returns a ready job even if none may run, or NULL. Members may return different ones. */
 struct jsm_job *jsm_groups_peek(const struct jsm_tube *t);
 /* Sends the group of a job that is being reserved to the end of the line. */

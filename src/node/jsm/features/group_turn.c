@@ -130,6 +130,34 @@ static enum jsm_group_flow flow_of(const struct jsm_group *g)
     return has_stopped ? JSM_GROUP_STOPPED : JSM_GROUP_IN_ORDER;
 }
 
+static void count_reservable(struct jsm_group *g)
+{
+    struct jsm_groups *groups = g->tube->groups;
+    uint64_t n = g->offer_id != 0 ? jsm_group_ready(g)->len : 0;
+    if (groups->rules.limit != 0) {
+        n = cb_min(n, cb_excess(groups->rules.limit, g->n_held));
+    }
+    if (groups->rules.max_grants != 0) {
+        uint64_t grants = g->gate != nullptr ? jsm_ask_recent_grants(g->gate) : 0;
+        n = cb_min(n, cb_excess(groups->rules.max_grants, grants));
+    }
+    groups->n_reservable += n - g->n_reservable;
+    g->n_reservable = (uint32_t)n;
+}
+
+uint64_t jsm_groups_reservable(const struct jsm_tube *t)
+{
+    struct jsm_groups *groups = t->groups;
+    if (groups->must_recount) {
+        CB_LIST_FOREACH(it, &groups->all)
+        {
+            count_reservable(CB_CONTAINER(it, struct jsm_group, link));
+        }
+        groups->must_recount = false;
+    }
+    return groups->n_reservable;
+}
+
 void jsm_group_rank(struct jsm_group *g)
 {
     struct jsm_groups *groups = g->tube->groups;
@@ -159,6 +187,7 @@ void jsm_group_rank(struct jsm_group *g)
         cb_heap_set(&groups->by_offer, &g->by_offer, offer != NULL);
     }
     rank_blocked(g);
+    count_reservable(g);
     jsm_activity_count_group(g->tube, &g->count, n_ready, flow_of(g));
     jsm_group_return_spared(g);
 }
@@ -245,6 +274,7 @@ static bool are_equal(struct jsm_group_rules a, struct jsm_group_rules b)
 
 void jsm_groups_update_rules(struct jsm_tube *t, bool has_a_gate)
 {
+    t->groups->must_recount |= jsm_group_rules(t).max_grants != t->groups->rules.max_grants;
     struct jsm *m = t->machine;
     struct jsm_groups *groups = t->groups;
     const struct jsm_group_rules old = groups->rules;

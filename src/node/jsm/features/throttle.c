@@ -23,6 +23,19 @@ enum cb_throttle jsm_throttle_of(const struct jsm_tube *t)
     return reached_rate(t) != NULL ? CB_THROTTLE_RATE : CB_THROTTLE_NONE;
 }
 
+uint64_t jsm_throttle_limit_grants(const struct jsm_tube *t, uint64_t n)
+{
+    const struct cb_policy_value *slots = cb_policy_get(t->policy, CB_POLICY_CONCURRENCY);
+    const struct cb_policy_value *rate = cb_policy_get(t->policy, CB_POLICY_RATE);
+    if (slots != nullptr) {
+        n = cb_min(n, cb_excess(slots->n, t->n_reserved));
+    }
+    if (rate != nullptr) {
+        n = cb_min(n, cb_excess(rate->n, t->rate != nullptr ? t->rate->grants.sum : 0));
+    }
+    return n;
+}
+
 void jsm_throttle_may_end(struct jsm_tube *t)
 {
     if (t->policy != NULL && jsm_throttle_of(t) != CB_THROTTLE_NONE) {

@@ -20,6 +20,8 @@ void jsm_throttle_init(struct jsm *m);
 void jsm_throttle_fini(struct jsm *m);
 void jsm_throttle_tube_fini(struct jsm_tube *t);
 enum cb_throttle jsm_throttle_of(const struct jsm_tube *t);
+/* Returns how many of `n` further grants the tube's limits allow now. */
+uint64_t jsm_throttle_limit_grants(const struct jsm_tube *t, uint64_t n);
 /* To be called before a change that can take the tube below a limit. */
 void jsm_throttle_may_end(struct jsm_tube *t);
 /* To be called after a job of the tube was reserved. */

@@ -149,6 +149,8 @@ struct cb_heap *jsm_ask_ready_heap(const struct jsm_job *j);
 /* For features/group.c. The first returns NULL if a new group has no gate. */
 struct jsm_gate *jsm_ask_gate(const struct jsm_tube *t, struct cb_span group);
 bool jsm_ask_is_closed(const struct jsm_gate *gate);
+/* Returns the grants that count toward the rate of the gate's group. */
+uint64_t jsm_ask_recent_grants(const struct jsm_gate *gate);
 /* Returns the job that a reserve gets if the tube is open, or NULL. */
 struct jsm_job *jsm_ask_next_job(const struct jsm_tube *t);
 /* Returns the job by which a tube with this next job is compared with other tubes. */

@@ -25,6 +25,11 @@ bool jsm_ask_is_closed(const struct jsm_gate *gate)
     return jsm_gate_cause(gate, gate->tube->groups->rules.max_grants) != CB_GATE_OPEN;
 }
 
+uint64_t jsm_ask_recent_grants(const struct jsm_gate *gate)
+{
+    return gate->state.grants.sum;
+}
+
 struct jsm_job *jsm_ask_next_job(const struct jsm_tube *t)
 {
     return t->groups != NULL ? jsm_groups_next(t) : jsm_tube_first_ready(t);

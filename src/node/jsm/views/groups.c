@@ -1,5 +1,6 @@
 /* Views of groups, for operators. */
 #include "node/jsm/features/gate.h"
+#include "node/jsm/features/throttle.h"
 #include "node/jsm/jsm_group.h"
 
 static const struct jsm_tube *tube_at(const struct jsm *m, uint32_t place)
@@ -63,6 +64,13 @@ struct jsm_groups_view jsm_read_groups(const struct jsm *m, uint32_t tube)
                                     .blocked_ns = longest.blocked_ns,
                                     .is_throttled = groups->n_throttled + groups->n_held_last > 0 &&
                                                     jsm_groups_next(groups->tube) == NULL};
+}
+
+uint64_t jsm_read_reservable(const struct jsm *m, uint32_t tube)
+{
+    const struct jsm_tube *t = tube_at(m, tube);
+    uint64_t n = t->groups != nullptr ? t->ready.len + jsm_groups_reservable(t) : t->n_ready;
+    return jsm_tube_is_open(t) ? jsm_throttle_limit_grants(t, n) : 0;
 }
 
 bool jsm_read_group(const struct jsm *m,
