@@ -69,7 +69,7 @@ USES = {
     },
     "namespace": {"failure": "a dead letter counts toward its origin"},
     "operator": {"unique": "a delete must not take the work of a put that has matched the job"},
-    "pause": {"capacity": "a pause can create a tube"},
+    "pause": {"capacity": "a pause can create a tube", "namespace": "they share the table of paused patterns"},
     "restore": {
         "capacity": "a full cluster refuses a restored job",
         "gate": "a backup has the pauses of groups",

@@ -1,6 +1,6 @@
 # The oracle of the job state machine, and the two in lock-step.
 add_library(cb_test_model STATIC model.c model_work.c model_command.c model_limits.c model_operator.c model_read.c
-  model_namespace.c model_policy.c model_put.c model_window.c model_release.c model_schedule.c model_gate.c model_group.c model_bulk.c
+  model_namespace.c model_pattern.c model_policy.c model_put.c model_window.c model_release.c model_schedule.c model_gate.c model_group.c model_bulk.c
   model_move.c)
 target_include_directories(cb_test_model PUBLIC ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(cb_test_model PUBLIC cb_base PRIVATE cb_warnings)

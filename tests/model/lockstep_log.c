@@ -206,9 +206,11 @@ static struct cb_command make_policy_operation(struct cb_rng *rng,
     wants[CB_POLICY_RESEND_WINDOW] =
         p->weights[CB_OP_PUT_TRACKED] > 0 && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 80);
     wants[CB_POLICY_DEBOUNCE] =
-        m->level >= JSM_LEVEL_MOVE && !wants[CB_POLICY_RESEND_WINDOW] && percent(rng, 40);
+        m->level >= JSM_LEVEL_MOVE && !wants[CB_POLICY_RESEND_WINDOW] && percent(rng, 50);
     wants[CB_POLICY_GROUP_LAST] =
         wants[CB_POLICY_GROUP] && m->level >= JSM_LEVEL_KEPT_MOVES && percent(rng, 40);
+    wants[CB_POLICY_UNIQUE] = wants[CB_POLICY_ON_DUPLICATE] =
+        wants[CB_POLICY_DEBOUNCE] && !wants[CB_POLICY_GROUP_LAST];
     do {
         cb_buf_clear(&bytes);
         lockstep_policies(rng, tubes, 4, (uint32_t)m->level, &bytes);
@@ -260,7 +262,7 @@ static struct cb_command make_operation(struct cb_rng *rng,
                                         enum cb_op op)
 {
     struct cb_command q = {.op = op, .token = m->n_sources + 1 - below(rng, 3)};
-    q.token -= op == CB_OP_LOAD_JOB || op == CB_OP_LOAD_PAUSE || op == CB_OP_LOAD_GROUP_PAUSE;
+    q.token -= (cb_op_specs[op].fields & CB_FIELD_BIT(position)) != 0; /* a step of a load */
     const struct model_source *s = model_source(m, q.token);
     const struct cb_progress at = s != NULL ? s->progress : (struct cb_progress){0};
     if (op == CB_OP_RAISE_NEXT_ID || op == CB_OP_LOAD_BEGIN) {
@@ -298,7 +300,12 @@ static struct cb_command make_operation(struct cb_rng *rng,
     if (op == CB_OP_GROUP_PAUSE || op == CB_OP_LOAD_GROUP_PAUSE) {
         q.body = cb_span(&"123"[below(rng, 3)], 1);
     }
-    if (op == CB_OP_GROUP_PAUSE) {
+    if (op == CB_OP_PATTERN_PAUSE || op == CB_OP_LOAD_PATTERN_PAUSE) {
+        q.tube = CB_SPAN_NULL;
+        q.pattern = percent(rng, 15) ? cb_span_str("tube-2/*") : lockstep_pattern(rng);
+        q.delay = percent(rng, 40) ? 0 : 1 + below(rng, 3);
+    }
+    if (op == CB_OP_GROUP_PAUSE || op == CB_OP_PATTERN_PAUSE) {
         q.token = q.position = 0;
     }
     if (op == CB_OP_LOAD_JOB || op == CB_OP_LOAD_BEGIN) {
@@ -326,7 +333,7 @@ static struct cb_command add_fields(struct cb_rng *rng,
         q.body = make_body(rng, p, m);
         [[fallthrough]];
     case CB_OP_RELEASE:
-        q.delay = percent(rng, 60) ? 0 : below(rng, p->delay_max + 1);
+        q.delay = percent(rng, lockstep_undelayed_percent(m)) ? 0 : below(rng, p->delay_max + 1);
         [[fallthrough]];
     case CB_OP_BURY:
         q.pri = pris[below(rng, 8)];

@@ -60,18 +60,29 @@ static void add_batches(struct cb_rng *rng, struct cb_policy *p)
     }
 }
 
+/* `debounce` acts only if two puts of a key both have a delay. */
+uint32_t lockstep_undelayed_percent(const struct model *m)
+{
+    return cb_policies_have(&m->policies, CB_POLICY_DEBOUNCE) ? 25 : 60;
+}
+
+struct cb_span lockstep_pattern(struct cb_rng *rng)
+{
+    static const char *const patterns[] = {"*", "t*", "tube-*", "tube-1*", "default*"};
+    return cb_span_str(patterns[cb_rng_below(rng, 5)]);
+}
+
 void lockstep_policies(struct cb_rng *rng,
                        const struct cb_span *tubes,
                        uint32_t n_tubes,
                        uint32_t level,
                        struct cb_buf *out)
 {
-    static const char *const prefixes[] = {"*", "t*", "tube-*", "tube-1*", "default*"};
     struct cb_policy all[POLICIES_MAX] = {0};
     uint32_t n = 0;
     for (uint64_t tries = cb_rng_below(rng, POLICIES_MAX + 1); tries > 0; tries--) {
         bool is_prefix = cb_rng_chance(rng, 1, 3);
-        struct cb_policy p = {.pattern = is_prefix ? cb_span_str(prefixes[cb_rng_below(rng, 5)])
+        struct cb_policy p = {.pattern = is_prefix ? lockstep_pattern(rng)
                                                    : tubes[cb_rng_below(rng, n_tubes)]};
         uint32_t keys_in_six = cb_rng_chance(rng, 1, 3) ? 5 : 2; /* some show how keys interact */
         for (unsigned key = 0; key < CB_POLICY_KEY_END; key++) {
@@ -86,7 +97,7 @@ void lockstep_policies(struct cb_rng *rng,
             p.values[CB_POLICY_UNIQUE] =
                 (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("a.b")};
             p.values[CB_POLICY_ON_DUPLICATE] = (struct cb_policy_value){.is_set = true, .n = 1};
-            if (cb_rng_chance(rng, 1, 2)) { /* a put of another group replaces the job */
+            if (cb_rng_chance(rng, 3, 4)) { /* a put of another group replaces the job */
                 p.values[CB_POLICY_GROUP] =
                     (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("c")};
             }

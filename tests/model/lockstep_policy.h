@@ -26,4 +26,9 @@ bool lockstep_has_failed(const struct model *m, const struct model_job *j);
 /* Gives a job that is to be loaded a group, and a place or the mark of a last job. */
 void lockstep_loaded_group(struct cb_rng *rng, const struct model *m, struct cb_extras *x);
 
+/* Returns the share of puts and releases that have no delay. */
+uint32_t lockstep_undelayed_percent(const struct model *m);
+/* Returns a pattern that matches some of the tubes. */
+struct cb_span lockstep_pattern(struct cb_rng *rng);
+
 #endif

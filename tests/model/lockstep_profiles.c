@@ -30,7 +30,8 @@
                 [CB_OP_DELETE_HERE_IF] = 3, [CB_OP_SCHEDULES_SET] = 2, [CB_OP_SCHEDULE_STEP] = 12, \
                 [CB_OP_JOB_DELETE] = 1, [CB_OP_JOB_BURY] = 1, [CB_OP_JOB_KICK] = 2,                \
                 [CB_OP_RESERVE_AGAIN] = 2, [CB_OP_GROUP_PAUSE] = 3, [CB_OP_LOAD_GROUP_PAUSE] = 1,  \
-                [CB_OP_JOB_DELETE_REVISION] = 1, NAMESPACES, MOVES}
+                [CB_OP_JOB_DELETE_REVISION] = 1, [CB_OP_PATTERN_PAUSE] = 1, \
+ [CB_OP_LOAD_PATTERN_PAUSE] = 1, NAMESPACES, MOVES}
 
 const struct lockstep_profile lockstep_profiles[] = {
     {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},

@@ -218,6 +218,14 @@ struct model_source {
     uint64_t *ids; /* of the job that each position created; 0 for a pause */
 };
 
+#define MODEL_PATTERN_PAUSES_MAX 16 /* more than the tests have patterns */
+
+struct model_pattern_pause {
+    uint8_t prefix[CB_TUBE_NAME_MAX];
+    uint32_t prefix_len, seconds;
+    uint64_t number, end;
+};
+
 /* What the log did to a job, where its clients cannot see the cause. */
 enum model_incident {
     MODEL_LATE_PUT_MATCHED,  /* a late put got this job's id, and was kept aside */
@@ -269,6 +277,9 @@ struct model {
     struct model_gate **gates;
     uint32_t n_gates;
     uint64_t n_closings[CB_GATE_END], n_gates_forgotten;
+    struct model_pattern_pause pattern_pauses[MODEL_PATTERN_PAUSES_MAX]; /* oldest first */
+    uint32_t n_pattern_pauses;
+    uint64_t last_pattern_pause;
     uint64_t n_capped; /* puts that the caps of a namespace have refused */
     uint64_t n_standbys_kept, n_standbys_run;
     uint64_t n_late_puts, n_awaited, n_retries_superseded;

@@ -13,7 +13,7 @@ struct jsm_limits model_small_bounds(struct cb_rng *rng)
         [JSM_LIMIT_RESULTS] = {4, 16},     [JSM_LIMIT_RESULT_BYTES] = {200, 4000},
         [JSM_LIMIT_BLAMED_JOBS] = {1, 3},  [JSM_LIMIT_BULK_KICKS] = {1, 2},
         [JSM_LIMIT_SCHEDULES] = {2, 4},    [JSM_LIMIT_SCHEDULE_BYTES] = {250, 500},
-        [JSM_LIMIT_GROUP_PAUSES] = {1, 2},
+        [JSM_LIMIT_GROUP_PAUSES] = {1, 2}, [JSM_LIMIT_PATTERN_PAUSES] = {1, 2},
     };
     struct jsm_limits b = jsm_default_limits;
     for (unsigned i = 0; i < JSM_LIMIT_END; i++) {

@@ -4,6 +4,7 @@
 #include "common/base/cb_mem.h"
 #include "model/model_gate.h"
 #include "model/model_group.h"
+#include "model/model_pattern.h"
 #include "model/model_schedule.h"
 #include "model/model_work.h"
 
@@ -148,6 +149,20 @@ static void load_pause(struct model *m, const struct cb_command *q)
     }
 }
 
+static bool refuses_load(struct model *m, const struct cb_command *q)
+{
+    switch ((int)q->op) {
+    case CB_OP_LOAD_JOB:
+        return !model_has_room(m, q);
+    case CB_OP_LOAD_GROUP_PAUSE:
+        return q->delay > 0 && model_gate_refuses_pause(m, q);
+    case CB_OP_LOAD_PATTERN_PAUSE:
+        return model_pattern_refuses_pause(m, q);
+    default:
+        return q->delay > 0 && model_refuses_tube(m, q->tube);
+    }
+}
+
 static struct cb_reply load(struct model *m, struct model_source *s, const struct cb_command *q)
 {
     struct cb_reply r = {.code = CB_REPLY_DONE};
@@ -155,15 +170,15 @@ static struct cb_reply load(struct model *m, struct model_source *s, const struc
         r.code = CB_REPLY_REPEATED;
     } else if (q->position > s->progress.position + 1) {
         r.code = CB_REPLY_REFUSED;
-    } else if (q->op == CB_OP_LOAD_JOB           ? !model_has_room(m, q)
-               : q->op == CB_OP_LOAD_GROUP_PAUSE ? q->delay > 0 && model_gate_refuses_pause(m, q)
-                                                 : q->delay > 0 && model_refuses_tube(m, q->tube)) {
+    } else if (refuses_load(m, q)) {
         r.code = CB_REPLY_FULL;
     } else {
         if (q->op == CB_OP_LOAD_JOB) {
             r.id = load_job(m, s, q);
         } else if (q->delay > 0 && q->op == CB_OP_LOAD_GROUP_PAUSE) {
             (void)model_gate_pause(m, q);
+        } else if (q->delay > 0 && q->op == CB_OP_LOAD_PATTERN_PAUSE) {
+            (void)model_pattern_pause(m, q);
         } else if (q->delay > 0) {
             load_pause(m, q);
         }
@@ -260,6 +275,12 @@ static struct cb_reply operate(struct model *m, const struct cb_command *q)
                     : is_newer                 ? JSM_LEVEL_ORDER
                                                : JSM_LEVEL_OPERATOR)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
+    if (q->op >= CB_OP_PATTERN_PAUSE && m->level < JSM_LEVEL_KEPT_MOVES) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
+    if (q->op == CB_OP_PATTERN_PAUSE) {
+        return model_pattern_pause(m, q);
     }
     if (is_newer) {
         return q->op == CB_OP_TUBE_PAUSE ? pause_tube(m, q) : model_set_caps(m, q);

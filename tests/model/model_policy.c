@@ -5,6 +5,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "model/model_group.h"
+#include "model/model_pattern.h"
 #include "model/model_work.h"
 
 /* Returns how specific the pattern is for the tube; 0 if it does not match. */
@@ -138,7 +139,8 @@ enum cb_throttle model_throttle(const struct model *m, const struct model_tube *
 
 bool model_is_open(const struct model *m, const struct model_tube *t)
 {
-    return t->pause == 0 && (m->policies.n == 0 || model_throttle(m, t) == CB_THROTTLE_NONE);
+    return t->pause == 0 && model_pattern_pause_of(m, t) == NULL &&
+           (m->policies.n == 0 || model_throttle(m, t) == CB_THROTTLE_NONE);
 }
 
 bool model_may_hold_back(const struct model *m, const struct model_tube *t)

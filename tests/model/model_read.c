@@ -1,4 +1,5 @@
 /* The reads of the model: every count is counted anew. */
+#include "model/model_pattern.h"
 #include "model/model_work.h"
 
 #include "common/base/cb_limits.h"
@@ -186,6 +187,11 @@ void model_view_tube(const struct model *m, const struct model_tube *t, struct j
         .throttle = m->policies.n > 0 ? model_throttle(m, t) : CB_THROTTLE_NONE,
         .pause_left_ns = t->pause != 0 && t->pause_end > m->now ? t->pause_end - m->now : 0,
     };
+    const struct model_pattern_pause *p = model_pattern_pause_of(m, t);
+    if (p != NULL && (t->pause == 0 || p->end > t->pause_end)) {
+        out->pause = p->seconds;
+        out->pause_left_ns = p->end > m->now ? p->end - m->now : 0;
+    }
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         const struct model_job *j = m->jobs[i];
         if (j->tube == t) {

@@ -44,6 +44,7 @@
     X(policy_refusals, "puts that a full tube refused")                                            \
     X(caps_set, "changes of the caps of a namespace")                                              \
     X(cap_refusals, "puts that those caps refused")                                                \
+    X(patterns_paused, "pauses of patterns that an operator set or ended")                         \
     X(tubes_paused, "pauses by an operator")                                                       \
     X(policy_throttles, "reservations that reached a limit")                                       \
     X(edits, "releases that only changed a job's time or priority")                                \
@@ -61,6 +62,7 @@
     X(gate_backoffs, "releases that made a group back off")                                        \
     X(gate_rates, "reservations that reached a group's rate")                                      \
     X(gates_forgotten, "gates that were forgotten at their limit")                                 \
+    X(limit_PATTERN_PAUSES, "times the limit of paused patterns was reached")                      \
     X(limit_GROUP_PAUSES, "times the limit of paused groups was reached")                          \
     X(limit_WATCHES, "times the limit of watches of one connection was reached")                   \
     X(limit_ALL_WATCHES, "times the limit of watches of all connections was reached")              \

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/cb_caps.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "model/lockstep_policy.h"
 #include "sim/sim_client_internal.h"
@@ -48,6 +49,7 @@ static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
         s->counters.jobs_redriven += c->command.op == CB_OP_REDRIVE;
         s->counters.caps_set += c->command.op == CB_OP_NAMESPACE_CAPS;
         s->counters.tubes_paused += c->command.op == CB_OP_TUBE_PAUSE;
+        s->counters.patterns_paused += c->command.op == CB_OP_PATTERN_PAUSE;
     }
     call_destroy(c);
 }
@@ -236,6 +238,21 @@ static bool fill_for_group(struct sim *s, struct call *c)
     return true;
 }
 
+static bool fill_for_pattern(struct sim *s, struct call *c)
+{
+    if (s->faults_are_over || !s->options.has_policies || !sim_one_in(s, 4)) {
+        return false;
+    }
+    struct cb_span tube = tube_name(s, (uint16_t)sim_between(s, 0, TUBES - 1));
+    cb_buf_append(&c->bytes, tube.ptr,
+                  sim_between(s, 0, 2) * cb_min(tube.len, CB_TUBE_NAME_MAX - 1) / 2);
+    cb_buf_append_str(&c->bytes, "*");
+    c->command = (struct cb_command){.op = CB_OP_PATTERN_PAUSE,
+                                     .pattern = cb_buf_span(&c->bytes),
+                                     .delay = (uint32_t)sim_between(s, 0, 2)};
+    return true;
+}
+
 static void call_leader(struct sim *s, bool (*prepare)(struct sim *s, struct call *c))
 {
     struct call *c = cb_calloc(1, sizeof(*c));
@@ -255,6 +272,7 @@ static void on_tick(void *arg)
     call_leader(s, fill_for_schedules);
     call_leader(s, fill_for_namespace);
     call_leader(s, fill_for_group);
+    call_leader(s, fill_for_pattern);
     sim_at(s, sim_now(s) + sim_between(s, MILLIS(100), SECONDS(2)), on_tick, s);
 }
 

@@ -43,6 +43,9 @@ static bool are_texts_valid(const struct cb_command *c)
     if (c->op == CB_OP_GROUP_PAUSE || c->op == CB_OP_LOAD_GROUP_PAUSE) {
         return c->body.len > 0 && c->body.len <= CB_GROUP_NAME_MAX;
     }
+    if (c->op == CB_OP_PATTERN_PAUSE || c->op == CB_OP_LOAD_PATTERN_PAUSE) {
+        return cb_tube_pattern_is_valid(c->pattern);
+    }
     if (c->op == CB_OP_LOAD_JOB) {
         struct cb_extras extras;
         return cb_extras_decode(c->extras, &extras);

@@ -67,6 +67,10 @@ struct cb_command {
     enum cb_op op;
     uint64_t conn; /* the proxy's number of it, never reused in the session; 0 for an operator */
 #define CB_FIELD(name, type) CB_TYPE_##type name;
+#define CB_SHARED_FIELD(name, type, second_name)                                                   \
+    union {                                                                                        \
+        CB_TYPE_##type name, second_name;                                                          \
+    };
 #include "common/base/cb_field.def"
 };
 

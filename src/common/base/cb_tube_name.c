@@ -37,3 +37,11 @@ bool cb_tube_name_is_valid(struct cb_span name)
     return name.len > 0 && name.len <= CB_TUBE_NAME_MAX && name.ptr[0] != '-' &&
            cb_tube_name_prefix(name) == name.len;
 }
+
+bool cb_tube_pattern_is_valid(struct cb_span pattern)
+{
+    if (pattern.len == 0 || pattern.len > CB_TUBE_NAME_MAX || pattern.ptr[pattern.len - 1] != '*') {
+        return false;
+    }
+    return pattern.len == 1 || cb_tube_name_is_valid(cb_span(pattern.ptr, pattern.len - 1));
+}

@@ -12,5 +12,7 @@
 size_t cb_tube_name_prefix(struct cb_span s);
 
 bool cb_tube_name_is_valid(struct cb_span name);
+/* Returns true for "*", or the start of a name and a '*', in at most CB_TUBE_NAME_MAX bytes. */
+bool cb_tube_pattern_is_valid(struct cb_span pattern);
 
 #endif

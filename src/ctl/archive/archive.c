@@ -43,6 +43,11 @@ static struct cb_span get_name(struct cb_reader *r)
     return name;
 }
 
+bool archive_pause_is_pattern(const struct archive_pause *pause)
+{
+    return pause->group.len == 0 && cb_tube_pattern_is_valid(pause->tube);
+}
+
 /* No tube has an empty name, so that announces a group. */
 void archive_pause_add(struct cb_buf *pauses, const struct archive_pause *pause)
 {
@@ -68,7 +73,7 @@ bool archive_pause_next(struct cb_span *pauses, struct archive_pause *out)
         out->tube = get_name(&r);
         r.failed |= out->group.len == 0 || out->group.len > CB_GROUP_NAME_MAX;
     }
-    if (r.failed || !cb_tube_name_is_valid(out->tube)) {
+    if (r.failed || !(cb_tube_name_is_valid(out->tube) || archive_pause_is_pattern(out))) {
         return false;
     }
     *pauses = cb_span(r.p, (size_t)(r.end - r.p));

@@ -82,11 +82,12 @@ static inline bool archive_give_caps(struct archive_sink *s, struct cb_span list
 }
 
 struct archive_pause {
-    struct cb_span tube;
+    struct cb_span tube; /* or a pattern */
     uint64_t until_ns;
     struct cb_span group; /* empty: the tube is paused */
 };
 
+bool archive_pause_is_pattern(const struct archive_pause *pause);
 void archive_pause_add(struct cb_buf *pauses, const struct archive_pause *pause);
 /* Takes the first one off `pauses`. False at their end, or before bytes that are none. */
 bool archive_pause_next(struct cb_span *pauses, struct archive_pause *out);

@@ -113,6 +113,9 @@ static void inspect_pause(struct file *f, const struct archive_pause *pause)
     if (pause->group.len > 0) {
         f->level = cb_max(f->level, LEVEL_OF_GATES);
         f->has_notes = true;
+    } else if (archive_pause_is_pattern(pause)) {
+        f->level = cb_max(f->level, cb_op_specs[CB_OP_LOAD_PATTERN_PAUSE].level);
+        f->has_notes = true;
     }
 }
 
@@ -152,7 +155,7 @@ static bool write_head(struct archive_sink *s, const struct archive_head *head)
     cb_put_u64(&f->plain, head->next_id);
     struct archive_pause pause;
     for (struct cb_span rest = head->pauses; archive_pause_next(&rest, &pause);) {
-        if (pause.group.len == 0 || !f->omits_notes) {
+        if ((pause.group.len == 0 && !archive_pause_is_pattern(&pause)) || !f->omits_notes) {
             inspect_pause(f, &pause);
             archive_pause_add(&f->plain, &pause);
         }

@@ -173,7 +173,7 @@ bool ctl_load_pause(struct ctl_leader *l,
                     uint64_t position,
                     const struct archive_pause *pause)
 {
-    const struct cb_command command = {
+    struct cb_command command = {
         .op = pause->group.len > 0 ? CB_OP_LOAD_GROUP_PAUSE : CB_OP_LOAD_PAUSE,
         .body = pause->group,
         .token = source,
@@ -181,6 +181,13 @@ bool ctl_load_pause(struct ctl_leader *l,
         .tube = pause->tube,
         .delay = archive_seconds_until(pause->until_ns, cb_clock_wall_ns(cb_clock_system())),
     };
+    if (archive_pause_is_pattern(pause) && command.delay > 0) {
+        command.op = CB_OP_LOAD_PATTERN_PAUSE;
+        command.pattern = pause->tube;
+        command.tube = CB_SPAN_NULL;
+    } else if (archive_pause_is_pattern(pause)) {
+        command.tube = cb_span_str("default"); /* only takes its position, at any feature level */
+    }
     struct cb_reply reply;
     return ctl_admin_apply(l, &command, 1, &reply) && is_loaded(l, &reply);
 }

@@ -85,7 +85,8 @@ static struct cb_span tube_name(const struct picker *p, uint64_t id)
 static void take_pause(struct picker *p, const struct jsm_salvaged *r, struct cb_span group)
 {
     if (r->until_ns > p->stamp_ns && r->until_ns != JSM_NEVER) {
-        const struct archive_pause pause = {tube_name(p, r->id), to_wall(p, r->until_ns), group};
+        struct cb_span tube = r->kind == JSM_SALVAGED_PATTERN_PAUSE ? r->name : tube_name(p, r->id);
+        const struct archive_pause pause = {tube, to_wall(p, r->until_ns), group};
         archive_pause_add(&p->v->pauses, &pause);
     }
 }
@@ -205,6 +206,8 @@ void salvage_take_records(struct salvage *v, bool with_jobs)
             take_tube(&p, &r, with_jobs);
         } else if (r.kind == JSM_SALVAGED_GROUP_PAUSE && with_jobs) {
             take_pause(&p, &r, r.name);
+        } else if (r.kind == JSM_SALVAGED_PATTERN_PAUSE && with_jobs) {
+            take_pause(&p, &r, CB_SPAN_NULL);
         } else if (r.kind == JSM_SALVAGED_CONN && cb_map_get(&p.tubes, r.tube_id) != NULL) {
             salvage_use_tube(v, r.id, r.conn, cb_map_get(&p.tubes, r.tube_id));
         } else if (r.kind == JSM_SALVAGED_JOB) {

@@ -29,6 +29,7 @@ static const char *const actions[CB_OP_END] = {[CB_OP_RAISE_NEXT_ID] = "raise-ne
                                                [CB_OP_JOB_MOVE] = "move",
                                                [CB_OP_TUBE_PAUSE] = "pause",
                                                [CB_OP_GROUP_PAUSE] = "pause-group",
+                                               [CB_OP_PATTERN_PAUSE] = "pause-pattern",
                                                [CB_OP_NAMESPACE_CAPS] = "set-caps"};
 
 static const char *action_of(const struct cb_command *c)
@@ -56,6 +57,7 @@ static bool share_a_line(const struct cb_command *a, const struct cb_command *b)
     return action_of(a) == action_of(b) && cb_span_eq(a->tube, b->tube) &&
            cb_span_eq(a->note, b->note) && a->delay == b->delay && is_forced(a) == is_forced(b) &&
            (a->op != CB_OP_GROUP_PAUSE || cb_span_eq(a->body, b->body)) &&
+           (a->op != CB_OP_PATTERN_PAUSE || cb_span_eq(a->pattern, b->pattern)) &&
            (a->op != CB_OP_JOB_MOVE || move_alike(a, b));
 }
 
@@ -225,6 +227,7 @@ static uint32_t log_run(const struct rpc_call *call,
         }
     }
     put_field(&line, "tube", c->op != CB_OP_NAMESPACE_CAPS ? c->tube : CB_SPAN_NULL);
+    put_field(&line, "pattern", c->op == CB_OP_PATTERN_PAUSE ? c->pattern : CB_SPAN_NULL);
     put_field(&line, "to", c->op == CB_OP_REDRIVE ? c->note : CB_SPAN_NULL);
     if (c->op == CB_OP_JOB_MOVE) {
         put_move(&line, c, now_ns);
@@ -234,7 +237,7 @@ static uint32_t log_run(const struct rpc_call *call,
         memcpy(group, c->body.ptr, c->body.len);
         cb_buf_printf(&line, " group=%s", cb_log_quote(group).text);
     }
-    if (c->op == CB_OP_TUBE_PAUSE || c->op == CB_OP_GROUP_PAUSE) {
+    if (c->op == CB_OP_TUBE_PAUSE || c->op == CB_OP_GROUP_PAUSE || c->op == CB_OP_PATTERN_PAUSE) {
         cb_buf_printf(&line, " seconds=%" PRIu32, c->delay);
     } else if (list.n > 0) {
         cb_buf_printf(&line, " count=%" PRIu32, list.n);

@@ -360,6 +360,8 @@ static bool translate(
     case CB_OP_TUBE_PAUSE:
     case CB_OP_GROUP_PAUSE:
         return enter(call, ns, &c->tube, call->names[i][0]);
+    case CB_OP_PATTERN_PAUSE:
+        return enter(call, ns, &c->pattern, call->names[i][0]);
     case CB_OP_REDRIVE:
         return translate_tube(call, m, ns, i) && translate_target(call, m, ns, i);
     case CB_OP_JOB_MOVE:

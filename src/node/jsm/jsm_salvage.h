@@ -14,6 +14,7 @@ enum jsm_salvaged_kind {
     JSM_SALVAGED_OTHER,
     JSM_SALVAGED_TUBE,
     JSM_SALVAGED_GROUP_PAUSE,
+    JSM_SALVAGED_PATTERN_PAUSE,
     JSM_SALVAGED_CONN,
     JSM_SALVAGED_JOB,
     JSM_SALVAGED_BODY
@@ -24,7 +25,7 @@ struct jsm_salvaged {
     uint64_t id;             /* of the tube or job; of a connection's session */
     uint64_t conn;           /* the connection's number */
     uint64_t tube_id;        /* of a job; the tube that a connection uses */
-    struct cb_span name;     /* of a tube or a group */
+    struct cb_span name;     /* of a tube or a group; a pattern */
     struct cb_caps caps;     /* that a tube stores for its namespace */
     struct jsm_job_view job; /* its state and stored fields */
     uint64_t created_ns;

@@ -25,7 +25,7 @@ void jsm_seed_evict(struct jsm *m, uint64_t id);
 /* Raises the feature level to at least `level`, which the program `version` supports. Call it
  * before a job with extras. The next four functions call it themselves. */
 void jsm_seed_level(struct jsm *m, uint32_t level, const char *version);
-/* Pauses a group, or the tube if `group` is empty, as a restore does, also if it has no job. */
+/* Pauses a group, or the tube or pattern if `group` is empty, as a restore does. */
 void jsm_seed_pause(struct jsm *m,
                     struct cb_span tube,
                     struct cb_span group,

@@ -48,6 +48,7 @@ ROWS = {
     "move": ("{waiting} --priority 5", [0], "moved 1"),
     "bury": ("1", [0], "buried 1"),
     "pause": ("{tube} 0", [0], "resumed"),
+    "pauses": ("", [0], "PATTERN"),
     "clear": ("new --yes", [0], "deleted"),
     "redrive": ("{tube} --grep absent", [0], "redrove 0"),
     "policy set": ("{tube} max-jobs=1000", [0], "+ {tube} max-jobs=1000"),

@@ -16,12 +16,19 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
 {
     struct tally *t = CB_CONTAINER(s, struct tally, sink);
     struct archive_pause pause;
+    struct cb_buf pauses = CB_BUF_NULL;
     for (struct cb_span rest = head->pauses; archive_pause_next(&rest, &pause);) {
-        t->pauses++;
+        if (t->tubes->len == 0 || !archive_pause_is_pattern(&pause)) {
+            archive_pause_add(&pauses, &pause);
+            t->pauses++;
+        }
     }
     t->head = *head;
+    t->head.pauses = cb_buf_span(&pauses);
+    bool ok = t->next == NULL || t->next->begin(t->next, &t->head);
     t->head.pauses = CB_SPAN_NULL;
-    return t->next == NULL || t->next->begin(t->next, head);
+    cb_buf_fini(&pauses);
+    return ok;
 }
 
 static bool is_wanted(struct tally *t, struct cb_span tube, struct cb_span origin)

@@ -7,6 +7,7 @@
 #include "node/jsm/features/move.h"
 #include "node/jsm/features/operator.h"
 #include "node/jsm/features/pause.h"
+#include "node/jsm/features/pause_pattern.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
 #include "node/jsm/features/retry.h"
@@ -25,6 +26,7 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
         return jsm_source_begin(m, cmd);
     case CB_OP_LOAD_PAUSE:
     case CB_OP_LOAD_GROUP_PAUSE:
+    case CB_OP_LOAD_PATTERN_PAUSE:
     case CB_OP_LOAD_JOB:
         return jsm_source_load(m, cmd);
     case CB_OP_POLICIES_SET:
@@ -42,6 +44,8 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
         return jsm_pause_operate(m, cmd);
     case CB_OP_GROUP_PAUSE:
         return jsm_gate_pause(m, cmd);
+    case CB_OP_PATTERN_PAUSE:
+        return jsm_pattern_pause_operate(m, cmd);
     case CB_OP_NAMESPACE_CAPS:
         return jsm_caps_set(m, cmd);
     case CB_OP_SCHEDULES_SET:

@@ -1,9 +1,11 @@
 #include "node/jsm/jsm_seed.h"
 
 #include "common/base/cb_caps.h"
+#include "common/base/cb_tube_name.h"
 #include "node/jsm/features/capacity.h"
 #include "node/jsm/features/gate.h"
 #include "node/jsm/features/pause.h"
+#include "node/jsm/features/pause_pattern.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
 #include "node/jsm/features/schedule.h"
@@ -65,6 +67,9 @@ void jsm_seed_pause(
     if (seconds > 0 && group.len > 0) {
         jsm_seed_level(m, cb_op_specs[CB_OP_LOAD_GROUP_PAUSE].level, version);
         jsm_gate_restore(m, tube, group, seconds);
+    } else if (seconds > 0 && cb_tube_pattern_is_valid(tube)) {
+        jsm_seed_level(m, cb_op_specs[CB_OP_LOAD_PATTERN_PAUSE].level, version);
+        jsm_pattern_pause_restore(m, tube, seconds);
     } else if (seconds > 0) {
         jsm_seed_level(m, cb_op_specs[CB_OP_LOAD_PAUSE].level, version);
         jsm_pause_restore(m, tube, seconds);

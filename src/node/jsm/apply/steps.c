@@ -56,6 +56,8 @@ static uint64_t item_steps(const struct jsm *m, const struct jsm_item *item)
     case CB_OP_NAMESPACE_CAPS:
         return jsm_namespace_find(m, cmd->tube) == NULL ? opening_steps(m) : 0;
     case CB_OP_POLICIES_SET:
+    case CB_OP_PATTERN_PAUSE:
+    case CB_OP_LOAD_PATTERN_PAUSE:
         return m->n_tubes;
     default:
         return 0;

@@ -8,9 +8,9 @@
 
 /* Tubes, sessions and connections have the bulk operations, on which a job's state depends. */
 static const bool is_loaded[JSM_RECORD_END] = {
-    [JSM_RECORD_GLOBALS] = true, [JSM_RECORD_TUBE] = true,     [JSM_RECORD_SESSION] = true,
-    [JSM_RECORD_CONN] = true,    [JSM_RECORD_POLICIES] = true, [JSM_RECORD_SCHEDULES] = true,
-    [JSM_RECORD_SCHEDULE] = true};
+    [JSM_RECORD_GLOBALS] = true,  [JSM_RECORD_TUBE] = true,         [JSM_RECORD_SESSION] = true,
+    [JSM_RECORD_CONN] = true,     [JSM_RECORD_POLICIES] = true,     [JSM_RECORD_SCHEDULES] = true,
+    [JSM_RECORD_SCHEDULE] = true, [JSM_RECORD_PATTERN_PAUSE] = true};
 
 void jsm_stream_init(struct jsm_stream *s)
 {

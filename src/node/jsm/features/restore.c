@@ -3,6 +3,7 @@
 #include "node/jsm/features/capacity.h"
 #include "node/jsm/features/gate.h"
 #include "node/jsm/features/pause.h"
+#include "node/jsm/features/pause_pattern.h"
 #include "node/jsm/seam/seam.h"
 
 void jsm_sources_init(struct jsm *m)
@@ -223,6 +224,11 @@ struct cb_reply jsm_source_load(struct jsm *m, const struct cb_command *cmd)
             return (struct cb_reply){.code = CB_REPLY_FULL};
         }
         jsm_gate_restore(m, cmd->tube, cmd->body, cmd->delay);
+    } else if (cmd->delay > 0 && cmd->op == CB_OP_LOAD_PATTERN_PAUSE) {
+        if (!jsm_pattern_pause_admit(m, cmd->pattern)) {
+            return (struct cb_reply){.code = CB_REPLY_FULL};
+        }
+        jsm_pattern_pause_restore(m, cmd->pattern, cmd->delay);
     } else if (cmd->delay > 0) {
         if (!jsm_admit_tube(m, cmd->tube)) {
             return (struct cb_reply){.code = CB_REPLY_FULL};

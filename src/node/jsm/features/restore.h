@@ -29,7 +29,7 @@ void jsm_sources_fini(struct jsm *m);
 struct cb_reply jsm_raise_next_id(struct jsm *m, const struct cb_command *cmd);
 struct cb_reply jsm_source_find(const struct jsm *m, const struct cb_command *cmd);
 struct cb_reply jsm_source_begin(struct jsm *m, const struct cb_command *cmd);
-/* Applies LOAD_JOB, LOAD_PAUSE or LOAD_GROUP_PAUSE if it has the source's next position. */
+/* Applies the load of a job or a pause if it has the source's next position. */
 struct cb_reply jsm_source_load(struct jsm *m, const struct cb_command *cmd);
 /* Creates a job from its statistics and body. A reserved job, or one that is due, becomes ready. A
  * buried one takes the place `rank`, which is unique in the tube. No waiting worker gets it. */

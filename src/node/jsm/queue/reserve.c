@@ -7,7 +7,7 @@
 
 bool jsm_tube_is_open(const struct jsm_tube *t)
 {
-    return t->pause == 0 && jsm_ask_throttle(t) == CB_THROTTLE_NONE;
+    return t->pause == 0 && !jsm_ask_is_paused(t) && jsm_ask_throttle(t) == CB_THROTTLE_NONE;
 }
 
 static void set_order(struct jsm_watch *w, uint64_t order)

@@ -11,7 +11,12 @@ static void write_be64(uint8_t *p, uint64_t v)
 
 void jsm_key_write(uint8_t key[JSM_KEY_SIZE], enum jsm_record_kind kind, uint64_t a, uint64_t b)
 {
-    key[0] = (uint8_t)(kind == JSM_RECORD_GATE ? JSM_RECORD_TUBE : kind);
+    key[0] = (uint8_t)kind;
+    if (kind == JSM_RECORD_GATE) {
+        key[0] = JSM_RECORD_TUBE;
+    } else if (kind == JSM_RECORD_PATTERN_PAUSE) {
+        key[0] = JSM_RECORD_GLOBALS;
+    }
     write_be64(key + 1, a);
     write_be64(key + 9, b);
 }

@@ -11,10 +11,11 @@
 
 /* In the order in which timers with equal times run. */
 enum jsm_due_kind {
-    JSM_DUE_RATE, /* a feature's, as are the next three and STANDBY; see jsm_on_timer */
+    JSM_DUE_RATE, /* a feature's, as are the next four and STANDBY; see jsm_on_timer */
     JSM_DUE_GROUP_RATE,
     JSM_DUE_GROUP_BACKOFF,
     JSM_DUE_GATE,
+    JSM_DUE_PATTERN_PAUSE,
     JSM_DUE_PAUSE_END,
     JSM_DUE_STANDBY,
     JSM_DUE_DELAY,

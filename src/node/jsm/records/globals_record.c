@@ -10,9 +10,13 @@ enum jsm_record_format jsm_record_format(const struct jsm *m)
         enum jsm_rule rule;
         enum jsm_record_format without;
     } formats[] = {
-        {JSM_RULE_FORMAT_5, JSM_FORMAT_CLOCK},       {JSM_RULE_FORMAT_6, JSM_FORMAT_LEVEL},
-        {JSM_RULE_FORMAT_7, JSM_FORMAT_LEASE},       {JSM_RULE_FORMAT_8, JSM_FORMAT_LOWERED_LIMITS},
-        {JSM_RULE_FORMAT_9, JSM_FORMAT_RECENT_PUTS}, {JSM_RULE_FORMAT_10, JSM_FORMAT_GATES},
+        {JSM_RULE_FORMAT_5, JSM_FORMAT_CLOCK},
+        {JSM_RULE_FORMAT_6, JSM_FORMAT_LEVEL},
+        {JSM_RULE_FORMAT_7, JSM_FORMAT_LEASE},
+        {JSM_RULE_FORMAT_8, JSM_FORMAT_LOWERED_LIMITS},
+        {JSM_RULE_FORMAT_9, JSM_FORMAT_RECENT_PUTS},
+        {JSM_RULE_FORMAT_10, JSM_FORMAT_GATES},
+        {JSM_RULE_FORMAT_11, JSM_FORMAT_KICK_POSITIONS},
     };
     for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
         if (!jsm_has(m, formats[i].rule)) {

@@ -2,6 +2,7 @@
 
 #include "common/base/cb_namespace.h"
 #include "node/jsm/features/gate.h"
+#include "node/jsm/features/pause_pattern.h"
 #include "node/jsm/records/records.h"
 
 static bool read_tube(struct cb_reader *r, struct jsm_salvaged *out)
@@ -24,6 +25,13 @@ static bool read_group_pause(struct cb_reader *r, struct jsm_salvaged *out)
     out->name = jsm_gate_fields_read(r, &state);
     out->until_ns = state.pause_until_ns;
     return out->name.len > 0 && out->until_ns != 0;
+}
+
+static bool read_pattern_pause(struct cb_reader *r, struct jsm_salvaged *out)
+{
+    uint32_t seconds;
+    out->name = jsm_pattern_pause_fields_read(r, &seconds, &out->until_ns);
+    return out->name.len > 0;
 }
 
 static bool read_conn(struct cb_reader *r, struct jsm_salvaged *out)
@@ -73,6 +81,8 @@ struct jsm_salvaged jsm_salvage_record(struct cb_span key, struct cb_span value)
         out.kind = JSM_SALVAGED_TUBE;
     } else if (kind == JSM_RECORD_GATE && read_group_pause(&r, &out)) {
         out.kind = JSM_SALVAGED_GROUP_PAUSE;
+    } else if (kind == JSM_RECORD_PATTERN_PAUSE && read_pattern_pause(&r, &out)) {
+        out.kind = JSM_SALVAGED_PATTERN_PAUSE;
     } else if (kind == JSM_RECORD_CONN && read_conn(&r, &out)) {
         out.kind = JSM_SALVAGED_CONN;
     } else if (kind == JSM_RECORD_JOB && out.conn == 1) {

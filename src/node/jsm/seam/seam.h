@@ -157,6 +157,8 @@ struct jsm_job *jsm_ask_next_job(const struct jsm_tube *t);
 const struct jsm_job *jsm_ask_contender(const struct jsm_job *next);
 /* Returns why the tube hands out no job now. */
 enum cb_throttle jsm_ask_throttle(const struct jsm_tube *t);
+/* Returns true if anything but the tube's own pause has paused it. */
+bool jsm_ask_is_paused(const struct jsm_tube *t);
 /* Returns true if the tube can have a ready job while a worker waits. */
 bool jsm_ask_may_hold_back(const struct jsm_tube *t);
 /* Returns true if a reserve in the tube can wait for the end of the worker's own jobs. */

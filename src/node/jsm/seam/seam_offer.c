@@ -42,6 +42,11 @@ const struct jsm_job *jsm_ask_contender(const struct jsm_job *next)
     return next->tube->groups != NULL ? jsm_groups_oldest(next->tube) : next;
 }
 
+bool jsm_ask_is_paused(const struct jsm_tube *t)
+{
+    return t->pattern_pause != nullptr;
+}
+
 enum cb_throttle jsm_ask_throttle(const struct jsm_tube *t)
 {
     if (t->policy == NULL) {

@@ -70,6 +70,9 @@ static uint32_t all_items(struct jsm_item *out)
         if ((fields & CB_FIELD_BIT(body)) != 0) {
             c->body = op == CB_OP_CONN_SET ? cb_span_str("a b") : cb_span("a\0b", 3);
         }
+        if (op == CB_OP_PATTERN_PAUSE || op == CB_OP_LOAD_PATTERN_PAUSE) {
+            c->pattern = cb_span_str("mail*");
+        }
         out[n++] = item;
     }
     return n;

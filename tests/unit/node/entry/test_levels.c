@@ -126,6 +126,8 @@ static void set_operator_fields(struct run *r, struct cb_command *c)
         c->body = cb_span_str(below(r, 2) == 0 ? "a b default" : "default a");
     } else if (c->op == CB_OP_GROUP_PAUSE || c->op == CB_OP_LOAD_GROUP_PAUSE) {
         c->body = cb_span(&"12"[below(r, 2)], 1);
+    } else if (c->op == CB_OP_PATTERN_PAUSE || c->op == CB_OP_LOAD_PATTERN_PAUSE) {
+        c->pattern = cb_span_str(below(r, 2) == 0 ? "*" : "a*");
     } else if (c->op == CB_OP_NAMESPACE_CAPS) {
         c->id %= 8;
     } else if (c->op == CB_OP_SCHEDULES_SET || c->op == CB_OP_SCHEDULE_STEP) {

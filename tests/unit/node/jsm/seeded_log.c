@@ -291,6 +291,9 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
         c.tube = any_tube(l);
         c.delay = any_seconds(l);
         break;
+    case CB_OP_PATTERN_PAUSE:
+        c.delay = percent(l, 40) ? 0 : any_seconds(l);
+        break;
     case CB_OP_NAMESPACE_CAPS:
         c.tube = cb_span_str(percent(l, 90) ? "n" : "m");
         c.id = below(l, 12);
@@ -316,6 +319,11 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
     }
     if (op == CB_OP_GROUP_PAUSE || op == CB_OP_LOAD_GROUP_PAUSE) {
         c.body = cb_span(&"012"[below(l, 3)], 1);
+    }
+    if (op == CB_OP_PATTERN_PAUSE || op == CB_OP_LOAD_PATTERN_PAUSE) {
+        static const char *const patterns[] = {"*", "d*", "default*", "n*", "n/*", "a*"};
+        c.tube = CB_SPAN_NULL;
+        c.pattern = cb_span_str(patterns[below(l, COUNT(patterns))]);
     }
     add(l, (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = c});
 }

@@ -26,7 +26,8 @@ static void choose_weights(struct seeded_log *l)
         [CB_OP_JOB_DELETE] = 1, [CB_OP_JOB_BURY] = 1, [CB_OP_JOB_KICK] = 1,
         [CB_OP_TUBE_PAUSE] = 1, [CB_OP_NAMESPACE_CAPS] = 1, [CB_OP_JOB_ERROR] = 4,
         [CB_OP_GROUP_PAUSE] = 2, [CB_OP_LOAD_GROUP_PAUSE] = 1, [CB_OP_JOB_DELETE_REVISION] = 1,
-        [CB_OP_MOVE] = 3, [CB_OP_MOVE_IN] = 1, [CB_OP_JOB_MOVE] = 3};
+        [CB_OP_MOVE] = 3, [CB_OP_MOVE_IN] = 1, [CB_OP_JOB_MOVE] = 3,
+        [CB_OP_PATTERN_PAUSE] = 1, [CB_OP_LOAD_PATTERN_PAUSE] = 1};
     /* clang-format on */
     static const uint8_t factors[] = {0, 1, 1, 1, 2, 6};
     for (uint32_t op = 1; op < CB_OP_END; op++) {
