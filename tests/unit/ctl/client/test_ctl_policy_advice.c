@@ -10,6 +10,16 @@
 
 typedef void (*advise_fn)(struct cb_buf *, const struct cb_policies *, struct cb_span);
 
+static void advise_new(struct cb_buf *out, const struct cb_policies *set, struct cb_span pattern)
+{
+    ctl_policy_advise_pattern(out, &(struct cb_policies){0}, set, pattern);
+}
+
+static void advise_again(struct cb_buf *out, const struct cb_policies *set, struct cb_span pattern)
+{
+    ctl_policy_advise_pattern(out, set, set, pattern);
+}
+
 /* `expected` has "SUBJECT: KEY;" for each warning, and "note;" for a note. */
 static void expect(advise_fn advise, const char *file, const char *name, const char *expected)
 {
@@ -72,7 +82,7 @@ static void each_fault_gets_one_warning(void **state)
         {"* expire=1h\nt dead-letter=f", ""},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        expect(ctl_policy_advise_pattern, cases[i][0], "*", cases[i][1]);
+        expect(advise_new, cases[i][0], "*", cases[i][1]);
     }
 }
 
@@ -80,10 +90,19 @@ static void only_the_given_pattern_or_tube_is_checked(void **state)
 {
     (void)state;
     const char *file = "a on-duplicate=update\nt* dead-letter=f\ntu max-attempts=1";
-    expect(ctl_policy_advise_pattern, file, "t*", "");
+    expect(advise_new, file, "t*", "");
     expect(ctl_policy_advise_tube, file, "tv", "tv: dead-letter;");
     expect(ctl_policy_advise_tube, file, "tu", "");
     expect(ctl_policy_advise_tube, file, "other", "");
+}
+
+static void unchanged_keys_get_no_note(void **state)
+{
+    (void)state;
+    const char *file =
+        "a dedup-window=1m\nb unique=body on-duplicate=update\nc group=json:g ordered=yes";
+    expect(advise_new, file, "*", "note;note;note;");
+    expect(advise_again, file, "*", "");
 }
 
 int main(void)
@@ -91,6 +110,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_fault_gets_one_warning),
         cmocka_unit_test(only_the_given_pattern_or_tube_is_checked),
+        cmocka_unit_test(unchanged_keys_get_no_note),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
