@@ -435,6 +435,22 @@ tests:
           - { labels: '{alertname="CoolbeansJobTooOld",tube="mixed"}', value: 1 }
           - { labels: '{alertname="CoolbeansTubeNeverEmpty",tube="mixed"}', value: 1 }
 
+  - name: a redriven job is old but has not waited, and the age counts only where a leader exports no wait
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x30' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mail"}', values: '90000x30' }
+      - { series: 'coolbeans_tube_longest_wait_seconds{job="c",instance="n1",tube="mail"}', values: '400x30' }
+      - { series: 'coolbeans_other_tubes_oldest_ready_job_age_seconds{job="c",instance="n1"}', values: '90000x30' }
+      - { series: 'coolbeans_other_tubes_longest_wait_seconds{job="c",instance="n1"}', values: '400x30' }
+      - { series: 'coolbeans_serving{job="old",instance="n1"}', values: '1x30' }
+      - { series: 'coolbeans_other_tubes_oldest_ready_job_age_seconds{job="old",instance="n1"}', values: '90000x30' }
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CoolbeansJobTooOld",alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{job="old"}', value: 1 }
+
   - name: only lasting expiry fires an alert
     interval: 30s
     input_series:

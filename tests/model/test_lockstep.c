@@ -320,6 +320,19 @@ static bool log_fails(struct lockstep_log *log, char why[LOCKSTEP_WHY_MAX])
     return !good;
 }
 
+/* These items stay, because later jobs can have fields that no leader would log without them. */
+static bool raises_level(const struct lockstep_entry *entries, uint32_t n)
+{
+    for (const struct lockstep_entry *e = entries; e < entries + n; e++) {
+        for (uint32_t k = 0; k < e->entry.n_items; k++) {
+            if (e->items[k].kind == JSM_ITEM_LEVEL) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Takes out runs of `chunk` entries as long as the log still fails. */
 static void shrink_entries(struct lockstep_log *log, uint32_t chunk, int *tries)
 {
@@ -331,7 +344,7 @@ static void shrink_entries(struct lockstep_log *log, uint32_t chunk, int *tries)
         memcpy(&without.entries[at], &log->entries[at + n],
                (log->n - at - n) * sizeof *log->entries);
         (*tries)--;
-        if (log_fails(&without, why)) {
+        if (!raises_level(&log->entries[at], n) && log_fails(&without, why)) {
             cb_free(log->entries);
             *log = without;
         } else {
@@ -351,7 +364,7 @@ static void shrink_items(struct lockstep_log *log, int *tries)
             size_t tail = (e->entry.n_items - k - 1) * sizeof item;
             memmove(&e->items[k], &e->items[k + 1], tail);
             e->entry.n_items--;
-            if (!log_fails(log, why)) {
+            if (item.kind == JSM_ITEM_LEVEL || !log_fails(log, why)) {
                 memmove(&e->items[k + 1], &e->items[k], tail);
                 e->items[k] = item;
                 e->entry.n_items++;

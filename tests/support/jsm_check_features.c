@@ -10,6 +10,7 @@
 #include "node/jsm/features/keep.h"
 #include "node/jsm/features/lease.h"
 #include "node/jsm/features/namespace.h"
+#include "node/jsm/features/pause_pattern.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
 #include "node/jsm/features/schedule.h"
@@ -280,6 +281,24 @@ check_groups_of(struct check *c, const struct jsm_groups *groups, struct cb_map 
     check_heap(c, &groups->closed);
 }
 
+/* The sum is exact only once all groups follow the present rules. */
+static void check_running(struct check *c, const struct jsm_tube *t)
+{
+    const struct jsm_group_rules *rules = &t->groups->rules;
+    uint64_t n_reservable = 0, n_awaiting = 0;
+    CB_LIST_FOREACH(it, &t->groups->all)
+    {
+        const struct jsm_group *g = CB_CONTAINER(it, struct jsm_group, link);
+        uint64_t grants = g->gate != NULL ? g->gate->state.grants.sum : 0;
+        uint64_t slots = rules->limit != 0 ? cb_excess(rules->limit, g->n_held) : UINT64_MAX;
+        uint64_t rate = rules->max_grants != 0 ? cb_excess(rules->max_grants, grants) : UINT64_MAX;
+        n_reservable += g->offer_id != 0 ? cb_min(jsm_group_ready(g)->len, cb_min(slots, rate)) : 0;
+        n_awaiting += g->n_held - g->n_reserved;
+    }
+    CHECK(c, n_awaiting == t->groups->n_awaiting_worker);
+    CHECK(c, t->groups->n_stale > 0 || n_reservable == jsm_groups_reservable(t));
+}
+
 static void check_groups(struct check *c)
 {
     const struct jsm_all_groups *all = c->m->all_groups;
@@ -308,6 +327,7 @@ static void check_groups(struct check *c)
         CHECK(c, n == (t->groups != NULL ? t->groups->n_jobs : 0));
         if (t->groups != NULL) {
             check_groups_of(c, t->groups, &last_jobs);
+            check_running(c, t);
             n_groups += t->groups->by_size.len;
         }
         n_jobs += n;
@@ -316,6 +336,27 @@ static void check_groups(struct check *c)
     CHECK(c, n_jobs == all->n_jobs && n_groups == all->n_groups);
     check_block(&c->memory.jobs, sizeof(*all));
     check_heap(c, &all->stale);
+}
+
+static void check_pattern_pauses(struct check *c)
+{
+    uint32_t n = 0;
+    CB_LIST_FOREACH(it, &c->m->pattern_pauses)
+    {
+        const struct jsm_pattern_pause *p = CB_CONTAINER(it, struct jsm_pattern_pause, link);
+        CHECK(c, jsm_pattern_pause_for(c->m, jsm_pattern_of(p)) == p && p->seconds > 0);
+        CHECK(c, p->timer.at_ns != JSM_NEVER && ++n <= CB_PATTERN_PAUSES_MAX);
+        CHECK(c, p->parent == (p->len > 1
+                                   ? jsm_pattern_pause_for(c->m, cb_span(p->pattern, p->len - 2u))
+                                   : NULL));
+        check_block(&c->memory.jobs, sizeof(*p) + p->len);
+        check_timer(c, &p->timer);
+        check_stored(c, &p->stored, true);
+    }
+    FOREACH_TUBE(t, c->m)
+    {
+        CHECK(c, t->pattern_pause == jsm_pattern_pause_for(c->m, jsm_tube_name(t)));
+    }
 }
 
 /* Counts what one namespace holds from the jobs, tubes and windows themselves. */
@@ -642,6 +683,7 @@ void check_features(struct check *c)
     check_failures(c);
     check_gates(c);
     check_groups(c);
+    check_pattern_pauses(c);
     check_namespaces(c);
     check_policies(c);
     check_rates(c);

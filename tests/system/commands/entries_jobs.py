@@ -176,6 +176,18 @@ class PauseGroup(Pause):
         expect(self.c, self.name, self.ready, self.buried, self.delayed)
 
 
+class PausePattern(Pause):
+    def arguments(self, nth):
+        return [f"{self.name}*", "1h", "--wait", self.c.via_nodes]
+
+    def verify(self, results):
+        pauses = self.c.tool.json("pauses", self.c.via_nodes)["pauses"]
+        [left_ms] = [p["left_ms"] for p in pauses if p["pattern"] == f"{self.name}*"]
+        check(3_000_000 < left_ms <= 3_600_000, "the pattern is not paused for an hour")
+        self.c.tool("pause", f"{self.name}*", "0", self.c.via_nodes)
+        expect(self.c, self.name, self.ready, self.buried, self.delayed)
+
+
 class Clear(WithJobs):
     command, each = "clear", 600
 
@@ -231,4 +243,4 @@ class Bench(Entry):
 
 
 ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, Move, MoveIds, DeleteByForce, Pause, PauseUnknown, PauseGroup,
-           Clear, Dashboard, DashboardRetry, Bench]
+           PausePattern, Clear, Dashboard, DashboardRetry, Bench]

@@ -92,6 +92,8 @@ def every_key(options):
         tubes = c.tool.json("tubes", c.via_nodes)
         compare("tubes", {*tubes, *keys(tubes["tubes"])})
         compare("workers", {key for key in keys(c.tool.json("workers", c.via_nodes)) if key.startswith("hosts")})
+        c.tool("pause", "other*", "1h", c.via_nodes)
+        compare("pauses", keys(c.tool.json("pauses", c.via_nodes)) - {"pauses"})
         compare("doctor", keys(c.tool.json("doctor", c.via_nodes, code=None)))
         compare("status", keys(c.tool.json("status", f"--nodes={c.grpc['n1']},{other.grpc['n1']}", code=None)))
 

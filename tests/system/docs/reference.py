@@ -2,7 +2,7 @@
 """The manual's example files are valid, and its table of host sizes agrees with the node."""
 # runs: docs/reference/configuration.md
 # runs: docs/operations/monitoring.md#write-your-own-queries #prometheus:2 #alert-on-a-hung-worker
-# runs: docs/operations/kubernetes.md#scale-your-workers
+# runs: docs/operations/monitoring.md#scale-your-workers
 # runs: docs/operations/namespaces.md#add-the-listeners
 
 import json
@@ -21,14 +21,14 @@ UNITS = {"MiB": 2 ** 20, "GiB": 2 ** 30}
 SAMPLE = 5000  # jobs
 
 
-def scaling_test(paused, throttled, jobs):
+def scaling_test(reservable, jobs):
     """Returns a test for promtool, of a tube with 3 reserved and 500 ready jobs."""
     series = {'serving{': 1, 'tube_jobs{tube="emails",state="ready",': 500,
               'tube_jobs{tube="emails",state="reserved",': 3,
-              'tube_paused{tube="emails",': paused, 'tube_throttled{tube="emails",reason="rate",': throttled}
+              'tube_reservable_jobs{tube="emails",': reservable}
     return {"interval": "1m",
             "input_series": [{"series": f'coolbeans_{s}instance="a"}}', "values": str(v)} for s, v in series.items()],
-            "promql_expr_test": [{"expr": manual.block("docs/operations/kubernetes.md#scale-your-workers").text,
+            "promql_expr_test": [{"expr": manual.block("docs/operations/monitoring.md#scale-your-workers").text,
                                   "eval_time": "1m",
                                   "exp_samples": [{"labels": "{}", "value": jobs}]}]}
 
@@ -60,7 +60,7 @@ def example_files(options):
         (folder / "query.yml").write_text(json.dumps({"tests": [{
             "interval": "1m", "input_series": [{"series": s, "values": str(v)} for s, v in series.items()],
             "promql_expr_test": [{"expr": query, "exp_samples": [leaders]}]},
-            scaling_test(0, 0, 503), scaling_test(1, 0, 3), scaling_test(0, "1 0", 3), hung_worker_test()]}))
+            scaling_test(500, 503), scaling_test(0, 3), scaling_test(20, 23), hung_worker_test()]}))
         for command in ([options.bin / "coolbeans-node", "--check-config", "--config", "node.conf"],
                         ["promtool", "check", "config", "prometheus.yml"], ["promtool", "test", "rules", "query.yml"]):
             subprocess.run(command, cwd=folder, check=True)

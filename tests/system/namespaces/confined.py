@@ -41,7 +41,8 @@ COMMANDS = {
     "kick": ["{id}", "{id} --force", "mail"],
     "bury": ["{id}", "{id} --force", "mail --grep e"],
     "move": ["{id} --priority 1", "{id} --to mail --yes", "mail --delay 1h --yes"],
-    "pause": ["mail 1h"],
+    "pause": ["mail 1h", "* 1h", "* 0"],
+    "pauses": ["--json"],
     "clear": ["mail --yes"],
     "redrive": ["mail", "guests"],
     "policy list": ["--json"],
@@ -85,13 +86,15 @@ OPERATIONS = {
     "REDRIVE": [{4: "{id}", 10: "{tube}"}, {4: "{id}", 10: "{tube}", 21: "blog/mail"}],
     "TUBE_PAUSE": [{10: "{tube}", 6: 600}],
     "GROUP_PAUSE": [{10: "{tube}", 11: "g", 6: 600}],
+    "PATTERN_PAUSE": [{11: "{tube}*", 6: 600}, {11: "*", 6: 600}, {11: "{tube}*"}],
     "POLICIES_SET": [{14: version} for version in range(20)],
     "SCHEDULES_SET": [{14: version} for version in range(9)],
     "SCHEDULE_STEP": [],  # see `schedule run`
 }
 # What a forbidden operation needs in order to be valid.
 VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE_CAPS": {10: "shop"},
-         "LOAD_GROUP_PAUSE": {10: "mail", 11: "g"}, "JOB_DELETE_REVISION": {10: "mail"}}
+         "LOAD_GROUP_PAUSE": {10: "mail", 11: "g"}, "JOB_DELETE_REVISION": {10: "mail"},
+         "LOAD_PATTERN_PAUSE": {11: "*"}}
 TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
 ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
           "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job",
@@ -227,6 +230,9 @@ def nothing_of_the_neighbor(options):
                     other = channel.unary_unary("/coolbeans.v1.Jobs/ListTubes").future(
                         b"", timeout=30, metadata=[*metadata, ("cb-namespace", "blog")])
                     equal(other.code(), grpc.StatusCode.PERMISSION_DENIED, "a call for another namespace")
+            for pause in c.tool.json("pauses")["pauses"]:
+                check(pause["pattern"].startswith("shop/"), f"{pause} is outside the namespace")
+                c.tool("pause", pause["pattern"], 0, code=(0, 1))  # a wider one may be left
             for tube in TUBES:
                 c.tool("pause", "--namespace", "shop", "--", tube, 0)
             c.tool("delete", ids[-1] + 1)

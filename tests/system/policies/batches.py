@@ -101,6 +101,8 @@ def the_tool_shows_what_it_waits_for(options):
         equal(tool.json("show", last)["group_status"]["blocker"]["id"], job, "the job that blocks it")
         for key in "ordered=yes", "unique=body":
             tool.refuses("group-last", "policy", "set", "*", key)
+        tool.refuses("without group", "policy", "unset", "default", "group")
+        tool.refuses("without group", "policy", "set", "other", "group-last=json:last")
         tool("policy", "set", "default", "unique=none", "ordered=no")
         tool("policy", "set", "*", "unique=body")
 

@@ -80,6 +80,7 @@ def files_replace_all_policies(options):
         file.write_text(file.read_text().replace("bad", "# bad"))
         differences = "+ new* concurrency=2\n- old rate=1/h\n"
         equal(tool.text("policy", "apply", file, "--dry-run"), differences, "a dry run")
+        check("nothing was changed" in tool("policy", "apply", file, "--dry-run").stderr, "it looks like a real run")
         equal(tool.text("policy", "export"), exported, "the policies after errors and a dry run")
         equal(tool.text("policy", "apply", file), differences, "the differences")
         tool("policy", "apply", "-", feed=exported.encode())

@@ -129,6 +129,19 @@ static void figures_outlive_an_empty_tube_and_then_age(void **state)
     jsm_script_destroy(s);
 }
 
+static void under_errors_only_a_delayed_release_without_a_text_is_free(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(true);
+    set(s, POLICY(KEY(MAX_ATTEMPTS) = N(2), KEY(COUNT_RELEASES) = N(CB_COUNT_RELEASES_ERRORS)));
+    jsm_script_run(s, "c1> put 0 0 60 a; c1> reserve; c1> release 1 0 5; job 1 attempts=0");
+    assert_int_equal(activity_of(s, "default", 0).failures, 0);
+    jsm_script_run(s, "+5; c1> reserve; c1> error 1 boom; c1> release 1 0 5; job 1 attempts=1;"
+                      " +5; c1> reserve; c1> release 1 0 5; job 1 state=delayed attempts=1;"
+                      " +5; c1> reserve; c1> release 1 0 0; job 1 state=buried attempts=2");
+    jsm_script_destroy(s);
+}
+
 static void a_release_that_does_not_count_is_a_failure_after_an_error_text(void **state)
 {
     (void)state;
@@ -232,6 +245,7 @@ int main(void)
         cmocka_unit_test(a_job_that_a_put_has_matched_is_not_retrying),
         cmocka_unit_test(policies_decide_what_a_failure_is),
         cmocka_unit_test(figures_outlive_an_empty_tube_and_then_age),
+        cmocka_unit_test(under_errors_only_a_delayed_release_without_a_text_is_free),
         cmocka_unit_test(a_release_that_does_not_count_is_a_failure_after_an_error_text),
         cmocka_unit_test(a_tube_lists_the_workers_that_have_lately_served_it),
         cmocka_unit_test(at_the_limit_only_idle_tubes_give_way),

@@ -1,5 +1,8 @@
 /* An operator's pause holds for its whole time, whatever clients do with its empty tube. The
  * machine is reloaded from its records after every entry. */
+#include <stdio.h>
+
+#include "node/jsm/jsm_group.h"
 #include "node/jsm/jsm_limits.h"
 #include "unit/node/jsm/policy_rig.h"
 
@@ -74,6 +77,66 @@ static void kept_tubes_count_toward_the_limit(void **state)
     jsm_script_destroy(s);
 }
 
+static enum cb_reply_code pause_pattern(struct jsm_script *s, const char *pattern, uint32_t seconds)
+{
+    const struct cb_command c = {
+        .op = CB_OP_PATTERN_PAUSE, .pattern = cb_span_str(pattern), .delay = seconds};
+    return (enum cb_reply_code)operate(s, c).code;
+}
+
+static void patterns_and_a_tube_do_not_end_each_others_pause(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    assert_int_equal(pause_pattern(s, "ab*", 30), CB_REPLY_DONE);
+    assert_int_equal(pause_pattern(s, "a*", 60), CB_REPLY_DONE);
+    jsm_script_run(s,
+                   "c1> use abc; c1> put 0 0 60 x; c2> watch abc; c2> reserve; tube abc pause=60;"
+                   " tube default pause=0; c1> pause-tube abc 0; job 1 state=ready");
+    assert_int_equal(pause_pattern(s, "a*", 0), CB_REPLY_DONE);
+    assert_int_equal(pause_pattern(s, "a*", 0), CB_REPLY_REPEATED);
+    jsm_script_run(s, "c1> pause-tube abc 10; +29; tube abc pause=30; job 1 state=ready; +1;"
+                      " job 1 state=reserved");
+    jsm_script_destroy(s);
+}
+
+static void paused_patterns_have_a_limit(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    for (unsigned i = 0; i < CB_PATTERN_PAUSES_MAX; i++) {
+        char pattern[16];
+        (void)snprintf(pattern, sizeof(pattern), "%u*", i);
+        assert_int_equal(pause_pattern(s, pattern, 60), CB_REPLY_DONE);
+    }
+    assert_int_equal(pause_pattern(s, "*", 60), CB_REPLY_FULL);
+    assert_int_equal(pause_pattern(s, "0*", 90), CB_REPLY_DONE);
+    jsm_script_run(s, "+60");
+    assert_int_equal(pause_pattern(s, "*", 60), CB_REPLY_DONE);
+    jsm_script_destroy(s);
+}
+
+static void reservable_jobs_follow_the_limits_of_groups_and_tube(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    const struct cb_policy_value path = {.is_set = true, .n = 1, .text = cb_span_str("0")};
+    const struct cb_policy_value one_a_minute = {.is_set = true, .n = 1, .second = 60};
+    set(s, POLICY(KEY(GROUP) = path, KEY(GROUP_CONCURRENCY) = N(2)));
+    jsm_script_run(s, "c1> put 0 0 60 [1]; c1> put 0 0 60 [1]; c1> put 0 0 60 [1];"
+                      " c1> put 0 0 60 [2]; c1> put 0 0 60 x");
+    assert_int_equal(jsm_read_reservable(jsm_script_machine(s), 0), 4);
+    set(s, POLICY(KEY(GROUP) = path, KEY(GROUP_RATE) = one_a_minute));
+    assert_int_equal(jsm_read_reservable(jsm_script_machine(s), 0), 3);
+    jsm_script_run(s, "c1> reserve-job 1");
+    assert_int_equal(jsm_read_reservable(jsm_script_machine(s), 0), 2);
+    set(s, POLICY(KEY(GROUP) = path, KEY(CONCURRENCY) = N(2)));
+    assert_int_equal(jsm_read_reservable(jsm_script_machine(s), 0), 1);
+    assert_int_equal(pause_pattern(s, "*", 60), CB_REPLY_DONE);
+    assert_int_equal(jsm_read_reservable(jsm_script_machine(s), 0), 0);
+    jsm_script_destroy(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -83,6 +146,9 @@ int main(void)
         cmocka_unit_test(a_later_pause_is_as_in_beanstalkd),
         cmocka_unit_test(a_restored_pause_is_kept_from_level_7_on_also_after_pause_tube),
         cmocka_unit_test(kept_tubes_count_toward_the_limit),
+        cmocka_unit_test(patterns_and_a_tube_do_not_end_each_others_pause),
+        cmocka_unit_test(paused_patterns_have_a_limit),
+        cmocka_unit_test(reservable_jobs_follow_the_limits_of_groups_and_tube),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
