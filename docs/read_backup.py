@@ -6,7 +6,7 @@ Formats 1 to 9. Numbers are little-endian, times are nanoseconds since 1970.
     file    "CBBACKUP", u32 version, parts: first the head, then those with jobs, last an empty one
     part    u32 packed length, u32 plain length, a zlib stream,
             u32 CRC-32 of the file up to here, without the earlier checksums
-    head    u64 cluster, log index, time, next job id; for each paused tube: u64 until, u8 length, name;
+    head    u64 cluster, log index, time, next job id; for each paused tube or pattern: u64 until, u8 length, name;
             for each paused group: u64 until, u8 0, u8 length, group, u8 length, tube
     job     FIELDS, u8 length of the tube, u32 length of the body, tube, body
     note    u64 0, u8 kind, u32 length, bytes. Kind 1: the extras of the next job, such as its failed attempts
