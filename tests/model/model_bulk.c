@@ -84,7 +84,7 @@ static struct model_job *choose_kicked(struct model *m, struct model_job *first)
         if (j->tube == first->tube && j->id > m->searched_id) {
             m->searched_id = j->id;
             left--;
-            if (j->bulk == first->bulk && (j->group.len == 0 || j->place != 0)) {
+            if (j->bulk == first->bulk && (j->group.len == 0 || j->place != 0 || j->is_last)) {
                 return j;
             }
         }
