@@ -2,6 +2,7 @@ cb_system_test(stored e2e)
 cb_system_test(releases_data e2e TIMEOUT 600 ARGS each_cluster_opens each_backup_is_restored)
 cb_system_test(releases_data_faults long SCRIPT releases_data.py TIMEOUT 600
   ARGS each_cluster_opens_after_a_kill_without_a_member one_directory_of_each_opens_alone)
+cb_system_test(stored_level_11 e2e)
 cb_system_test(with_policies e2e)
 cb_system_test(with_tls long)
 cb_system_test(too_old e2e)

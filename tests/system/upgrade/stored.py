@@ -12,6 +12,7 @@ import random
 import subprocess
 import time
 
+import stored_level_11
 import stored_policies
 
 from cbtest import rpc, testing
@@ -60,7 +61,7 @@ def make_job(c, job):
 
 
 def fill(c):
-    for _ in range(GONE_BEFORE - stored_policies.FIRST_IDS):
+    for _ in range(GONE_BEFORE - stored_policies.FIRST_IDS - stored_level_11.IDS):
         c.delete(c.put(b"gone"))
     for job in JOBS:
         make_job(c, job)
@@ -84,7 +85,8 @@ def look(c, path, pause=range(MAX, MAX + 1)):
         equal({key: stats[key] for key in wanted}, wanted, f"job {number}")
     counts = [c.stats()[f"current-jobs-{state}"] for state in ("ready", "reserved", "delayed", "buried")]
     ready = sum(j.state == "ready" for j in JOBS) + (stored_policies.READY if has_level(path, 6) else 0)
-    equal(counts, [ready, 0, 5, 5], "jobs by state")
+    more_ready, more_buried = (stored_level_11.READY, stored_level_11.BURIED) if has_level(path, 11) else (0, 0)
+    equal(counts, [ready + more_ready, 0, 5, 5 + more_buried], "jobs by state")
     check(c.stats_tube("paused")["pause"] in pause, "the pause has changed")
 
 
@@ -157,6 +159,9 @@ def go_on_with(options, path):
             stored_policies.use_level_7(c)
         if has_level(path, 8):
             stored_policies.check_gates(c, "pause", "group-backoff", "group-rate")
+        if has_level(path, 11):
+            stored_level_11.use(c)
+            stored_level_11.check_kept_in(c)
         use(client)
 
 
@@ -174,6 +179,8 @@ def one_node_of_it_is_recovered(options):
             look(c.client(), path, pause=range(MAX // 2, MAX + 1))  # what is left of it
             if has_level(path, 8):
                 stored_policies.check_gates(c, "pause")
+            if has_level(path, 11):
+                stored_level_11.use(c)
 
 
 def kill_at_its_first_start(c, name, rng):
@@ -211,6 +218,7 @@ def make(options):
     with c:
         fill_level_3(c)
         stored_policies.fill_first(c)
+        stored_level_11.fill(c)
         fill(c.client())
         stored_policies.fill_last(c)
         c.kill(*c.names)
