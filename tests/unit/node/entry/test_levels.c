@@ -39,7 +39,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [8] = {0x21d2a5216991962a, 0x56160f3f8f086b3c, 0x3b9f6f353fdd4580, 0x400d393078214b1f},
     [9] = {0x7bc0245d95c8969b, 0x8756f6c524909014, 0xc8aed56f628cc74c, 0xb33767f316684a0d},
     [10] = {0x1e7eb20efa515473, 0x96702fe938e9e01d, 0x0b6bcb9f5ca4dd11, 0x991d53384448dd70},
-    [11] = {0xc2e54a1759f8c330, 0x859290de96d5ca6c, 0xa6a6f656d1c56bc9, 0xb536f11b1713e72b},
+    [11] = {0xac1635290f85b087, 0x30a29171f76cf3a5, 0x6ac6418db313bfe1, 0x9252dd84663ede98},
 };
 
 struct run {

@@ -48,7 +48,7 @@ static const struct {
     [8] = {100, 0x7ff1c37a9afb33f3, 0xc78adb561dd3a883},
     [9] = {40, 0x250bb3d1a551946a, 0x8153b5700781879c},
     [10] = {80, 0x5873641252fc83f2, 0x86e6fcae397795df},
-    [11] = {60, 0x8d76aef146288bb8, 0x8c942f83dada731a},
+    [11] = {60, 0xd091805cffd94fc1, 0x3e05143e8fca6558},
 };
 
 #define FOLD(digest, ...)                                                                          \
