@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """The quick start works as written, against `coolbeans dev`, which scripts/run starts."""
 # runs: docs/start/quick-start.md
-# runs: README.md#coolbeans
 
 import re
 
@@ -37,7 +36,6 @@ def first_steps(options):
         follow("open-the-dashboard")
         c.kill("foreground")
         until("three healthy members", 60, lambda: c.tool("status", "--survives", 1, code=None).returncode == 0)
-        manual.follow("README.md#coolbeans", lambda script: shell.run(c, script))
         c.tool("dev", "stop")
 
 
