@@ -154,10 +154,18 @@ def retries(options):
 
 def duplicates_and_limits(options):
     with reader(options) as r:
-        r.follow("duplicates.md#resend-a-put-safely")
+        r.follow("reference/policies.md#resend-window")
         equal(r.put("orders", b"7") + 1, r.put("orders", b"7"), "the id of an equal put without a failure")
-        r.follow("duplicates.md#keep-one-waiting-job-for-each-key")
+        r.follow("duplicates.md#keep-the-first")
         equal(r.client.stats_tube("reindex")["current-jobs-ready"], 1, "jobs after two puts of one key")
+        latest = int(r.follow("duplicates.md#keep-the-latest").split()[-1])
+        equal(r.client.stats_tube("prices")["current-jobs-ready"], 1, "jobs after an update")
+        check('"price": 12' in r.run(f"coolbeans show {latest}")[1], "the job lacks the latest body")
+        reminder = int(r.follow("duplicates.md#move-a-reminder-by-its-key").split()[-1])
+        check(r.client.stats_job(reminder)["time-left"] > 2 * 86_400, "the reminder was not postponed")
+        r.client.use("visits")
+        check(r.client.stats_job(r.client.put(b'{"visit": 7}', delay=60))["time-left"] <= 60, "it was not advanced")
+        equal(r.client.stats_tube("visits")["current-jobs-delayed"], 1, "reminders of one key")
         r.follow("duplicates.md#treat-equal-bodies-as-one-job")
         equal(r.put("receipts", b"7"), r.put("receipts", b"7"), "the ids of two equal bodies")
         # tests/system/policies shows the effects of these keys, with values that take less time to reach.
@@ -226,7 +234,7 @@ def moving(options):
         job = r.client.put(b"x", delay=60)
         r.run(f"python3 move.py {job} in 7200; python3 move.py {job} priority 3")
         check(7000 < r.client.stats_job(job)["time-left"] <= 7200, "the time of a postponed job")
-        r.follow("duplicates.md#run-once-after-the-last-change")
+        r.follow("duplicates.md#wait-for-quiet")
         r.client.use("render")
         job = r.client.put(b'{"doc": 7}', delay=3600)
         check(200 < r.client.stats_job(job)["time-left"] <= 300, "the time of a debounced job")
