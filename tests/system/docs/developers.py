@@ -137,10 +137,10 @@ def retries(options):
         r.follow("retries.md#set-the-policy")
         job = r.put("emails", b'{"to":"a@example.org"}')
         equal(r.fail(job, 1)["state"], "delayed", "a job after a failure")
-        equal(r.fail(job, 4)["tube"], "failed", "the tube of a poison job")
+        equal(r.fail(job, 4)["state"], "buried", "a poison job")
         r.follow("retries.md#find-the-failed-jobs")
         r.follow("retries.md#run-them-again")
-        equal(r.client.stats_job(job)["tube"], "emails", "the tube of the redriven job")
+        equal(r.client.stats_job(job)["state"], "ready", "the redriven job")
         r.follow("reference/policies.md#patterns")
         equal(r.fail(r.put("poll", b"x"), 11)["state"], "ready", "a job that is exempt from max-attempts")
         r.follow("reference/policies.md#dead-letters")
@@ -204,7 +204,7 @@ def batches(options):
 def jobs_and_schedules(options):
     with reader(options) as r:
         r.follow("jobs.md#see-what-is-waiting")
-        equal(r.client.stats_job(1)["state"], "ready", "the kicked job")
+        equal(r.client.stats_job(1)["state"], "ready", "the moved job")
         *_, other = (r.put("exports", b'{"tenant":%d}' % tenant) for tenant in (7, 7, 7, 70))
         check("buried 3 " in r.follow("jobs.md#stop-one-tenants-flood", 1), "the selection")
         r.follow("jobs.md#stop-one-tenants-flood", 2)
