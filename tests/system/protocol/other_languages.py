@@ -28,10 +28,9 @@ def set_policy(c, *words):
     until("the policy", 60, lambda: c.tool(*words, c.via_nodes, code=None).returncode == 0)
 
 
-def check_dead_letter(c, client, job, error):
-    until("a dead letter", 60, lambda: client.stats_job(job)["tube"] == "failed")
+def check_failed(c, job, tube, error):
     shown = c.tool.text("jobs", "--failed", c.via_nodes)
-    check(error in shown and shown.splitlines()[1].split()[:3] == [str(job), "failed", "3"], shown)
+    check(error in shown and shown.splitlines()[1].split()[:3] == [str(job), tube, "3"], shown)
 
 
 def try_example(options, *program, **env):
@@ -50,7 +49,8 @@ def try_example(options, *program, **env):
         until("a failed attempt", 60, lambda: client.stats_job(failing)["releases"] > 0)
         c.kill(c.leader())
         put("after")
-        check_dead_letter(c, client, failing, "the mail server refused it")
+        until("a dead letter", 60, lambda: client.stats_job(failing)["tube"] == "failed")
+        check_failed(c, failing, "failed", "the mail server refused it")
         equal(client.stats_job(failing)["pri"], 77, "the priority after the releases")
         until("both jobs are deleted", 60, lambda: client.stats()["cmd-delete"] == 2)
         equal((worker.poll(), c.lines("worker", "sending")), (None, ["sending before", "sending after"]), "the worker")
@@ -99,7 +99,8 @@ def python(options):
         set_policy(c, *shlex.split(manual.block("README.md#use-it", 1).text)[1:])
         start_program(c, manual.block("README.md#use-it", 2), env)
         until("the job", 60, lambda: client.stats()["total-jobs"] == 1)
-        check_dead_letter(c, client, 1, "KeyError")
+        until("a buried job", 60, lambda: client.stats_job(1)["state"] == "buried")
+        check_failed(c, 1, "mail", "KeyError")
     manual.check_all_run()
 
 
