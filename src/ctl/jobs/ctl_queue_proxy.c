@@ -152,7 +152,20 @@ static bool expect_of_tube(struct ctl_queue *q, const char *tube, const char *re
     return beanstalk_expect(&q->proxy, reply);
 }
 
-bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *job)
+bool ctl_queue_begin_puts(struct ctl_queue *q, const char *tube)
+{
+    return ctl_queue_route(q, CTL_WORK_PUT) == CTL_ROUTE_PROXY && use(q, tube);
+}
+
+void ctl_queue_append_put(struct cb_buf *out, const struct wire_job_row *job)
+{
+    cb_buf_printf(out, "put %" PRIu64 " %" PRIu64 " %" PRIu64 " %zu\r\n", job->priority, job->delay,
+                  job->ttr, job->body.len);
+    cb_buf_append(out, job->body.ptr, job->body.len);
+    cb_buf_append_str(out, "\r\n");
+}
+
+const char *ctl_queue_put_refusal(const struct beanstalk *p)
 {
     static const struct {
         const char *reply, *why;
@@ -162,20 +175,25 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
         {"OUT_OF_MEMORY", "the cluster, the namespace or the tube is full; see 'coolbeans status', "
                           "'coolbeans namespace list' and 'coolbeans policy list'"},
     };
+    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+        if (beanstalk_said(p, refusals[i].reply)) {
+            return refusals[i].why;
+        }
+    }
+    return NULL;
+}
+
+bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *job)
+{
     struct cb_buf put = CB_BUF_NULL;
-    cb_buf_printf(&put, "put %" PRIu64 " %" PRIu64 " %" PRIu64 " %zu\r\n", job->priority,
-                  job->delay, job->ttr, job->body.len);
-    cb_buf_append(&put, job->body.ptr, job->body.len);
-    cb_buf_append_str(&put, "\r\n");
-    bool is_sent = ctl_queue_route(q, CTL_WORK_PUT) == CTL_ROUTE_PROXY && use(q, tube) &&
-                   beanstalk_send(&q->proxy, cb_buf_span(&put));
+    ctl_queue_append_put(&put, job);
+    bool is_sent = ctl_queue_begin_puts(q, tube) && beanstalk_send(&q->proxy, cb_buf_span(&put));
     bool ok = is_sent && beanstalk_read(&q->proxy);
     q->is_lost = is_sent && !ok;
     cb_buf_fini(&put);
-    for (size_t i = 0; ok && i < sizeof(refusals) / sizeof(refusals[0]); i++) {
-        if (beanstalk_said(&q->proxy, refusals[i].reply)) {
-            return CB_FAIL(q->error, "the job was refused: %s", refusals[i].why);
-        }
+    const char *refusal = ok ? ctl_queue_put_refusal(&q->proxy) : NULL;
+    if (refusal != NULL) {
+        return CB_FAIL(q->error, "the job was refused: %s", refusal);
     }
     job->id = beanstalk_number(&q->proxy);
     return ok && beanstalk_expect(&q->proxy, "INSERTED");

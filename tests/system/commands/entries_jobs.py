@@ -26,6 +26,30 @@ class Put(Entry):
             check(count == 1 or (count == 0 and result.code == KILLED), f"run {nth} has put {count} jobs")
 
 
+class PutLines(Entry):
+    """Every run puts its own lines once and in order. A killed run has put at least those whose ids it printed."""
+
+    command, count = "put", 3000
+
+    def arguments(self, nth):
+        return [self.name, "--lines", "--timeout=30s", self.c.via_proxy]
+
+    def lines(self, nth):
+        return [f"run {nth} line {i}".encode() for i in range(self.count)]
+
+    def feed(self, nth):
+        return b"\n".join(self.lines(nth))
+
+    def verify(self, results):
+        found = take_all(self.c, self.name)["ready"]
+        for nth, result in enumerate(results):
+            own, printed = [body for body in found if body.startswith(b"run %d " % nth)], result.output.split("\n")
+            least = sum(map(str.isdigit, printed))
+            check(own == self.lines(nth)[:len(own)], f"run {nth} has lost, repeated or reordered a line")
+            check(len(own) == least == self.count or (result.code == KILLED and len(own) >= least),
+                  f"run {nth} has put {len(own)} jobs and printed {least} ids")
+
+
 class Work(WithJobs):
     """It runs until it is stopped. A job runs twice only if `work` was killed."""
 
@@ -243,4 +267,4 @@ class Bench(Entry):
 
 
 ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, Move, MoveIds, DeleteByForce, Pause, PauseUnknown, PauseGroup,
-           PausePattern, Clear, Dashboard, DashboardRetry, Bench]
+           PausePattern, PutLines, Clear, Dashboard, DashboardRetry, Bench]

@@ -27,6 +27,10 @@ class Entry:
         """Returns the arguments of the nth process, counted from 0."""
         return self.words
 
+    def feed(self, nth):
+        """Returns the standard input of the nth process."""
+        return b""
+
     def drive(self, process):
         """Returns the Result of the process. Runs in a thread."""
         process.wait()  # not communicate: a child of a killed process may keep the pipes open

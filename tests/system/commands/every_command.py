@@ -16,6 +16,7 @@ The seed fixes the points as fractions of the command's duration.
 import concurrent.futures
 import contextlib
 import random
+import tempfile
 import time
 
 import entries_data
@@ -89,7 +90,10 @@ class Trial(contextlib.ExitStack):
 
     def start(self):
         words = [*self.entry.command.split(), *self.entry.arguments(len(self.runs))]
-        process = self.enter_context(self.c.tool.running(*words))
+        feed = self.enter_context(tempfile.TemporaryFile(dir=self.c.dir))
+        feed.write(self.entry.feed(len(self.runs)))
+        feed.seek(0)
+        process = self.enter_context(self.c.tool.running(*words, stdin=feed))
         self.runs.append(self.threads.submit(self.entry.drive, process))
         return process
 

@@ -4,6 +4,7 @@ target_link_libraries(fast_clock PRIVATE cb_warnings)
 
 cb_system_test(races e2e)
 cb_system_test(routes e2e)
+cb_system_test(put_lines e2e)
 cb_system_test(commands short)
 set_tests_properties(jobs_commands PROPERTIES COST 10) # a slow quick test must not start last
 cb_system_test(everyday e2e)
