@@ -126,6 +126,48 @@ struct cb_span ctl_filter_take_literal(struct cb_span *text)
     return literal;
 }
 
+/* A long value can be given as the name of its group, which ends with a digest. */
+static struct cb_span start_of_value(struct cb_span value)
+{
+    return cb_span(value.ptr, cb_min(value.len, CB_GROUP_NAME_MAX / 2));
+}
+
+size_t ctl_filter_required_texts(const struct ctl_filter *f,
+                                 bool with_grep,
+                                 struct cb_span out[static CTL_FILTER_TEXTS_MAX])
+{
+    size_t n = 0;
+    for (size_t i = 0; i < f->n_fields; i++) {
+        out[n++] = start_of_value(cb_span(f->fields[i].value, f->fields[i].value_len));
+    }
+    for (const char *const *text = f->grep; with_grep && *text != NULL; text++) {
+        /* An index of a path is in no body. */
+        out[n++] = f->or_field.text != NULL
+                       ? start_of_value(cb_span_str(*text + strcspn(*text, "=")))
+                       : cb_span_str(*text);
+    }
+    return n;
+}
+
+void ctl_filter_set_words(const struct ctl_filter *f, bool with_grep, struct wire_job_query *query)
+{
+    struct cb_span texts[CTL_FILTER_TEXTS_MAX];
+    size_t n_texts = ctl_filter_required_texts(f, with_grep, texts);
+    size_t len = 0;
+    for (size_t i = 0, n = 0; i < n_texts && n < WIRE_WORDS_MAX;) {
+        struct cb_span word = ctl_filter_take_literal(&texts[i]);
+        if (word.len == 0) {
+            i++;
+            continue;
+        }
+        len += (size_t)snprintf(query->words + len, sizeof(query->words) - len, "%s%.*s",
+                                n++ > 0 ? " " : "", (int)cb_min(word.len, WIRE_WORD_LEN_MAX),
+                                (const char *)word.ptr);
+    }
+    CB_ASSERT(len < sizeof(query->words));
+    query->words[len] = '\0';
+}
+
 static bool unescaped_contains(struct cb_span body, const char *text)
 {
     if (body.len == 0 || memchr(body.ptr, '\\', body.len) == NULL) {

@@ -11,6 +11,8 @@
 #include "common/sys/cb_options.h"
 #include "common/wire/wire_jobs.h"
 
+#define CTL_FILTER_TEXTS_MAX (2 * CB_OPTION_LIST_MAX)
+
 struct ctl_filter_field {
     uint8_t path[CB_JSON_PATH_MAX];
     uint8_t value[CB_GROUP_NAME_MAX]; /* as the name of a group */
@@ -76,6 +78,13 @@ bool ctl_filter_is_recent(const struct ctl_filter *f,
 /* Takes the next part of a searched text that every matching job has literally, however its body
  * is escaped. Returns an empty span at the end. */
 struct cb_span ctl_filter_take_literal(struct cb_span *text);
+/* Returns the number of texts whose literals the body of every matching job has. Without
+ * `with_grep` it leaves out those that an error text can have instead. */
+size_t ctl_filter_required_texts(const struct ctl_filter *f,
+                                 bool with_grep,
+                                 struct cb_span out[static CTL_FILTER_TEXTS_MAX]);
+/* Sets the query's `words` to the first of these literals. */
+void ctl_filter_set_words(const struct ctl_filter *f, bool with_grep, struct wire_job_query *query);
 /* Takes as much of the body as there is, out of `size` bytes. `grep` may also be in the job's
  * arguments, as ctl_payload.h shows them, or in the error text. */
 bool ctl_filter_matches(const struct ctl_filter *f,

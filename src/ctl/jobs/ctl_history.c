@@ -351,14 +351,9 @@ static void narrow(struct ctl_history_listing *l, struct cb_span group)
 {
     require(&l->query, span_or_empty(l->filter->schedule));
     require(&l->query, group);
-    for (size_t i = 0; i < l->filter->n_fields; i++) {
-        const struct ctl_filter_field *field = &l->filter->fields[i];
-        /* A longer value ends with a digest. */
-        require(&l->query, cb_span(field->value, cb_min(field->value_len, CB_GROUP_NAME_MAX / 2)));
-    }
-    for (const char *const *text = l->filter->grep; *text != NULL; text++) {
-        bool has_path = l->filter->or_field.text != NULL; /* an index of a path is in no body */
-        require(&l->query, cb_span_str(*text + (has_path ? strcspn(*text, "=") : 0)));
+    struct cb_span texts[CTL_FILTER_TEXTS_MAX];
+    for (size_t i = 0, n = ctl_filter_required_texts(l->filter, true, texts); i < n; i++) {
+        require(&l->query, texts[i]);
     }
 }
 

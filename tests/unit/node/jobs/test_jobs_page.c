@@ -1,13 +1,16 @@
 /* Proves that pages miss no tube while others end, that they wait for bodies on the disk, what
- * they show of namespaces, and that a query out of range is refused. */
+ * they show of namespaces, that a search skips only bodies that cannot match, and that a query out
+ * of range is refused. */
 #include "unit/node/jsm/policy_rig.h"
 
 #include <stdio.h>
 
 #include "common/base/cb_caps.h"
+#include "ctl/jobs/ctl_filter.h"
 #include "ctl/jobs/ctl_tubes.h"
 #include "node/jobs/jobs_namespaces.h"
 #include "node/jobs/jobs_page.h"
+#include "node/jobs/jobs_words.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
 #include "support/jsm_store.h"
@@ -264,6 +267,90 @@ static void a_page_waits_for_bodies_without_the_machine(void **state)
     jsm_script_destroy(s);
 }
 
+static void a_search_skips_only_bodies_that_cannot_match(void **state)
+{
+    (void)state;
+    enum { MATCHES, IS_SENT, IS_SKIPPED };
+    static const struct {
+        const char *body, *where, *grep;
+        int expected;
+    } cases[] = {
+        {"{\"a\":\"M\\u00fcller\"}", "a=Müller", NULL, MATCHES},
+        {"{\"a\":\"M\\u00fcller\"}", NULL, "Müller", MATCHES},
+        {"{\"a\":\"M\\u00fcller\"}", "a=Möhre", NULL, IS_SKIPPED},
+        {"{\"a\":\"x\\/y\"}", "a=x/y", NULL, MATCHES},
+        {"{\"a\":\"x\\/y\"}", NULL, "x\\/y", MATCHES},
+        {"{\"a\":\"ann\\u0040b\\u002Dc\"}", "a=ann@b-c", NULL, MATCHES},
+        {"{\"a\":\"\\u0037\"}", "a=7", NULL, MATCHES},
+        {"{\"a\":\"\\u0000\\u0022\\n\"}", "a=77", NULL, IS_SKIPPED},
+        {"{\"a\":1.5e+3}", "a=1.5e+3", NULL, MATCHES},
+        {"{\"a\":7.0}", "a=7", NULL, IS_SENT},
+        {"{\"a\":[1,\"\"]}", "a.1=", NULL, MATCHES},
+        {"{\"a\":\"" LONG LONG "\"}", "a=" LONG LONG, LONG "." LONG "." LONG "." LONG, IS_SENT},
+        {"{\"a\":\"" LONG LONG "\"}", "a=" LONG LONG, LONG, MATCHES},
+        {"{\"tenant\":7}", NULL, "\"tenant\":8", IS_SKIPPED},
+        {"a b c d e", NULL, "a b c d f", IS_SENT},
+        {"\\u004", NULL, "A", IS_SKIPPED},
+        {"", NULL, "a", IS_SKIPPED},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct ctl_filter f = {.grep = {cases[i].grep}};
+        struct wire_job_query q = {0};
+        const struct cb_span body = cb_span_str(cases[i].body);
+        assert_true(cases[i].where == NULL || ctl_filter_add_field(&f, cases[i].where) == NULL);
+        ctl_filter_set_words(&f, true, &q);
+        assert_int_equal(ctl_filter_matches(&f, body, body.len, CB_SPAN_NULL),
+                         cases[i].expected == MATCHES);
+        assert_int_equal(jobs_words_may_match(q.words, body), cases[i].expected != IS_SKIPPED);
+    }
+}
+
+static enum proposer_body
+has_word_if_even(void *data, const struct proposer_body_ask *ask, struct cb_span *out)
+{
+    (void)data;
+    *out = cb_span_str(ask->job % 2 == 0 ? LONG "yes" : LONG "not");
+    return PROPOSER_BODY_HERE;
+}
+
+static void a_search_is_limited_and_covers_evicted_bodies(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct jsm_store store = {0};
+    struct cb_buf put = CB_BUF_NULL;
+    const unsigned size = 200, per_page = JOBS_PAGE_SEARCH_BYTES / size + 1;
+    for (unsigned i = 0; i < 2; i++) {
+        jsm_script_run(s, "c1> put 1 0 60 " LONG "not; c1> put 1 0 60 " LONG "yes");
+    }
+    jsm_store_drain(&store, jsm_script_machine(s));
+    struct jsm *evicted = jsm_store_load_keeping(&store, 1);
+    const struct jsm *const machines[] = {evicted, jsm_script_machine(s)};
+    struct wire_job_query q = {.tube = "default", .body_bytes = 4, .words = "012 yes"};
+    struct jobs_page page = {0};
+    for (size_t i = 0; i < 2; i++) {
+        assert_true(jobs_page_fill(&page, &(struct proposer_reading){.machine = machines[i]}, &q));
+        assert_int_equal(page.n_missing > 0, machines[i] == evicted);
+        assert_true(jobs_page_fetch(&page, has_word_if_even, NULL));
+        assert_int_equal(page.rows.n_jobs, 2);
+        assert_true(page.rows.jobs[0].id == 2 && page.rows.jobs[1].id == 4);
+        jobs_page_fini(&page);
+    }
+    cb_buf_printf(&put, "c1> put 1 0 60 %0*d%c", (int)size, 1, '\0');
+    for (unsigned i = 0; i <= per_page; i++) {
+        jsm_script_run(s, (const char *)put.base);
+    }
+    q.from = 5;
+    assert_true(jobs_page_fill(&page, &(struct proposer_reading){.machine = machines[1]}, &q));
+    assert_int_equal(page.rows.n_jobs, 0);
+    assert_int_equal(page.rows.next, q.from + per_page);
+    jobs_page_fini(&page);
+    cb_buf_fini(&put);
+    jsm_destroy(evicted);
+    jsm_store_fini(&store);
+    jsm_script_destroy(s);
+}
+
 /* Checks a page of one schedule. */
 static void expect_schedule(const struct jsm *m,
                             const char *ns,
@@ -333,6 +420,8 @@ int main(void)
         cmocka_unit_test(a_team_sees_its_dead_letters_in_their_origin),
         cmocka_unit_test(a_namespace_without_jobs_clients_or_settings_is_idle),
         cmocka_unit_test(a_page_waits_for_bodies_without_the_machine),
+        cmocka_unit_test(a_search_skips_only_bodies_that_cannot_match),
+        cmocka_unit_test(a_search_is_limited_and_covers_evicted_bodies),
         cmocka_unit_test(a_page_of_schedules_begins_at_the_name_that_its_reader_sees),
         cmocka_unit_test(queries_out_of_range_are_refused),
     };
