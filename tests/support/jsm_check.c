@@ -1,6 +1,7 @@
 /* The invariants of the core. */
 #include "support/jsm_check.h"
 
+#include "node/jsm/index/idset.h"
 #include "node/jsm/seam/seam.h"
 #include "support/jsm_check_internal.h"
 
@@ -389,14 +390,19 @@ static void check_tables(struct check *c)
                                      &m->bulk_kicks,
                                      &m->bulk_requeues,
                                      &m->finishing_requeues};
-    const struct cb_map *maps[] = {&m->jobs, &m->tubes_by_name, &m->tubes_by_id, &m->sessions_by_id,
-                                   &m->loading_bodies};
+    const struct cb_map *maps[] = {&m->jobs,           &m->tubes_by_name,  &m->tubes_by_id,
+                                   &m->sessions_by_id, &m->loading_bodies, &m->job_ids};
     for (size_t i = 0; i < sizeof(heaps) / sizeof(heaps[0]); i++) {
         check_heap(c, heaps[i]);
     }
     for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]); i++) {
         check_map(c, maps[i]);
     }
+    uint64_t n_ids = 0;
+    for (uint64_t id = 0; (id = jsm_idset_seek(&m->job_ids, id + 1, false)) != 0; n_ids++) {
+        CHECK(c, jsm_job_get(m, id) != NULL);
+    }
+    CHECK(c, n_ids == m->jobs.len);
     check_pool(c, &m->job_pool, m->jobs.len);
     check_pool(c, &m->evicted_pool, m->n_evicted);
     check_block(&c->memory.tubes, m->tubes_cap * sizeof(*m->tubes));

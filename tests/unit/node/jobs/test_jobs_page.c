@@ -120,6 +120,46 @@ static uint32_t letters_of_shop(struct jsm_script *s, struct wire_job_query q)
     return n;
 }
 
+/* Checks the "ID:TUBE " of each job, from pages of one job. */
+static void
+expect_jobs(struct jsm_script *s, const char *ns, struct wire_job_query q, const char *wanted)
+{
+    const struct proposer_reading now = {.machine = jsm_script_machine(s)};
+    struct jobs_page page = {.ns = cb_span_str(ns)};
+    struct cb_buf got = CB_BUF_NULL;
+    q.all_tubes = true;
+    q.limit = 1;
+    do {
+        assert_true(jobs_page_fill(&page, &now, &q));
+        for (uint32_t i = 0; i < page.rows.n_jobs; i++) {
+            const struct wire_job_row *job = &page.rows.jobs[i];
+            cb_buf_printf(&got, "%u:%.*s ", (unsigned)job->id, (int)job->tube.len,
+                          (const char *)job->tube.ptr);
+        }
+        q.from = page.rows.next;
+        jobs_page_fini(&page);
+    } while (q.from != 0);
+    cb_buf_append(&got, "", 1);
+    assert_string_equal((const char *)got.base, wanted);
+    cb_buf_fini(&got);
+}
+
+static void jobs_are_listed_across_tubes(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    const struct wire_job_query oldest = {0}, newest = {.order = WIRE_ORDER_NEWEST};
+    expect_jobs(s, "", newest, "");
+    jsm_script_run(s, "c1> use shop/b; c1> put 0 0 60 x; c1> put 0 0 60 x; c1> use shopping\n"
+                      "c1> put 0 9 60 x; c1> use shop/a; c1> put 0 9 60 x; c1> delete 2");
+    expect_jobs(s, "", oldest, "1:shop/b 3:shopping 4:shop/a ");
+    expect_jobs(s, "", newest, "4:shop/a 3:shopping 1:shop/b ");
+    expect_jobs(s, "shop", oldest, "1:b 4:a ");
+    expect_jobs(s, "shop", (struct wire_job_query){.state = CB_STATE_DELAYED}, "4:a ");
+    expect_jobs(s, "", (struct wire_job_query){.group = "g", .group_len = 1}, "");
+    jsm_script_destroy(s);
+}
+
 /* Checks that the tube has one row, and that a namespace gets no row of a dead-letter tube. */
 static void expect_letters(
     struct jsm_script *s, const char *ns, const char *tube, uint64_t elsewhere, uint64_t outside)
@@ -397,6 +437,7 @@ static void queries_out_of_range_are_refused(void **state)
     (void)state;
     static const struct wire_job_query bad[] = {
         {.tube = ""},
+        {.all_tubes = true, .order = WIRE_ORDER_PRIORITY},
         {.tube = "a b"},
         {.tube = "a", .state = CB_STATE_BURIED + 1},
         {.tube = "a", .order = WIRE_ORDER_PRIORITY + 1},
@@ -418,6 +459,7 @@ int main(void)
         cmocka_unit_test(a_tube_stays_listed_while_its_runs_are_recent),
         cmocka_unit_test(a_tube_has_the_bytes_of_its_jobs_in_all_states),
         cmocka_unit_test(a_team_sees_its_dead_letters_in_their_origin),
+        cmocka_unit_test(jobs_are_listed_across_tubes),
         cmocka_unit_test(a_namespace_without_jobs_clients_or_settings_is_idle),
         cmocka_unit_test(a_page_waits_for_bodies_without_the_machine),
         cmocka_unit_test(a_search_skips_only_bodies_that_cannot_match),
