@@ -3,9 +3,9 @@
 
 import re
 
-from cbtest import releases, testing
+from cbtest import dashboard, releases, testing
 from cbtest.cluster import Cluster
-from cbtest.testing import equal, until
+from cbtest.testing import check, equal, until
 
 
 def fill(c, jobs):
@@ -36,6 +36,31 @@ def expired_jobs_are_counted(options):
         equal(expired(tool.using("--namespace=shop"), "*"), [48, 1], "the jobs and further tubes of a namespace")
 
 
+def unfinished(url, **query):
+    """Returns {id: tube}, as a client that continues while `next_tube` is not empty."""
+    jobs, page = [], {"next": 0, "next_tube": ""}
+    while True:
+        page = dashboard.call(url, "GET", "unfinished", **query, filter=page["next_tube"], **{"from": page["next"]})
+        jobs += [(job["id"], job["tube"]) for job in page["jobs"]]
+        if not page["next_tube"]:
+            equal(len(dict(jobs)), len(jobs), "the number of different jobs")
+            return dict(jobs)
+
+
+def the_dashboard_searches_all_tubes(options):
+    with Cluster(options, "across-page", nodes=1) as c:
+        tool = c.tool.using(c.via_proxy)
+        until("groups", 60, lambda: tool("policy", "set", "*", "group=json:to", code=None).returncode == 0)
+        tubes = fill(c, {"b": 30, "a": 2, "shop/a": 30})
+        with tool.dashboard() as url:
+            equal(unfinished(url, search="Müller"), tubes, "all jobs")
+            equal(unfinished(url, tube="b"), {job: tube for job, tube in tubes.items() if tube == "b"}, "those of b")
+            for query in {"search": "to=Müller/1"}, {"group": "Müller/1"}:
+                equal(unfinished(url, **query), {2: "b", 32: "a", 34: "shop/a"}, f"those with {query}")
+        with tool.using("--namespace=shop").dashboard() as url:
+            equal(unfinished(url), {job: "a" for job, tube in tubes.items() if tube == "shop/a"}, "a namespace's jobs")
+
+
 @releases.needs("0.9.0")
 def an_older_leader_needs_the_upgrade(options):
     with Cluster(options, "across-old", nodes=1, start=False) as c:
@@ -46,7 +71,10 @@ def an_older_leader_needs_the_upgrade(options):
         equal(expired(tool, "a"), [3], "the jobs of one tube")
         for search in "--where=to=Müller/1", "--grep=ller/1":
             equal([job["id"] for job in tool.json("jobs", "a", search)["jobs"]], [2], search)
+        with tool.dashboard() as url:
+            check("upgrade" in dashboard.call(url, "GET", "unfinished", status=502, search="ller"), "the advice")
+            equal(unfinished(url, tube="b", search="ller"), {4: "b", 5: "b"}, "the search of one tube")
 
 
 if __name__ == "__main__":
-    testing.main([expired_jobs_are_counted, an_older_leader_needs_the_upgrade])
+    testing.main([expired_jobs_are_counted, the_dashboard_searches_all_tubes, an_older_leader_needs_the_upgrade])

@@ -193,43 +193,28 @@ static void add_unfinished(void *data, const struct wire_job_row *job)
     const struct listing *l = data;
     if (job->condition == CB_CONDITION_NONE) {
         json_t *row = with_preview(ctl_json_job_start(job, PREVIEW_BYTES), job->body, job->size);
-        ctl_json_set(row, "tube", json_string(l->args->tube));
+        ctl_json_set(row, "tube",
+                     job->tube.len > 0 ? ctl_json_any_text(job->tube) : json_string(l->args->tube));
         json_array_append_new(l->jobs, row);
     }
 }
 
-/* Only failed and retrying jobs can be listed across tubes, so this searches one tube after
- * another, in the order of their names. It continues at `filter` and `from`. */
 json_t *dashboard_get_unfinished(struct ctl_queue *q, const struct dashboard_args *a)
 {
-    struct ctl_tubes tubes = {0};
-    struct dashboard_args one = *a;
-    struct listing l = {&one, json_array()};
-    char name[CB_TUBE_NAME_MAX + 1] = "";
-    bool ok = ctl_queue_tubes(q, a->tube[0] != '\0' ? a->tube : NULL, &tubes), has_more = false,
-         has_begun = false;
-    for (size_t i = 0; ok && !has_more && i < tubes.n; i++) {
-        (void)snprintf(name, sizeof(name), "%.*s", CTL_TEXT(tubes.rows[i].name));
-        if (strcmp(name, a->filter) < 0 || ctl_tube_jobs(&tubes.rows[i]) == 0) {
-            continue;
-        }
-        one.tube = name;
-        const struct ctl_selection s = dashboard_selection(&one);
-        struct wire_job_query query = ctl_selection_query(&s);
-        query.from = strcmp(name, a->filter) == 0 ? a->from : 0;
-        query.body_bytes = CTL_BODY_FAILURE_BYTES;
-        has_more = has_begun && (json_array_size(l.jobs) >= JOBS_SHOWN || !ctl_queue_has_time(q));
-        ok = has_more || ctl_queue_grep(q, &query, &s.filter, JOBS_SHOWN, add_unfinished, &l);
-        one.from = query.from;
-        has_more |= one.from != 0;
-        has_begun = true;
+    struct listing l = {a, json_array()};
+    const struct ctl_selection s = dashboard_selection(a);
+    struct wire_job_query query = ctl_selection_query(&s);
+    query.all_tubes = a->tube[0] == '\0';
+    query.from = a->from;
+    query.body_bytes = CTL_BODY_FAILURE_BYTES;
+    json_t *answer = NULL;
+    if (ctl_queue_grep(q, &query, &s.filter, JOBS_SHOWN, add_unfinished, &l)) {
+        /* A client may continue for as long as `next_tube` is not empty. */
+        const char *next_tube = query.all_tubes ? "*" : a->tube;
+        answer = json_pack("{s:O,s:s,s:I}", "jobs", l.jobs, "next_tube",
+                           query.from != 0 ? next_tube : "", "next", (json_int_t)query.from);
     }
-    json_t *answer =
-        ok ? json_pack("{s:O,s:s,s:I}", "jobs", l.jobs, "next_tube", has_more ? name : "", "next",
-                       (json_int_t)(has_more ? one.from : 0))
-           : NULL;
     json_decref(l.jobs);
-    ctl_tubes_fini(&tubes);
     return answer;
 }
 

@@ -3,7 +3,7 @@
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { JobList, drawJobs, findJobs } from "./page_job_list.js";
 import { linkTo, linkWith, selectors } from "./page_links.js";
-import { api, refresh, view } from "./page_state.js";
+import { refresh, view } from "./page_state.js";
 import { count, describeJob, endOf, timeOfDay } from "./page_text.js";
 
 const UNFINISHED_SHOWN = 5; // each of the failed, the retrying and the other jobs
@@ -39,21 +39,14 @@ function drawUnfinishedRow(row, job) {
 // Finds the jobs that wait or run, and have not failed.
 /** @param {Parts} query @param {() => boolean} isWanted */
 async function findOthers(query, isWanted) {
-  /** @type {{jobs: Job[], next_tube: string, next: number}} */
-  let found = { jobs: [], next_tube: view.more, next: 0 };
-  do {
-    const part = await api("GET", "unfinished", { ...query, filter: found.next_tube, from: found.next, partial: 1 });
-    found = { ...part, jobs: found.jobs.concat(part.jobs) };
-  } while (found.next_tube && found.jobs.length <= UNFINISHED_SHOWN && isWanted());
-  const tubes = new Set(found.jobs.slice(UNFINISHED_SHOWN).map((job) => job.tube));
-  if (found.next) tubes.add(found.next_tube);
+  const from = Number(view.more) || 0;
+  const { jobs } = await findJobs("unfinished", { ...query, from }, UNFINISHED_SHOWN + 1, isWanted);
+  const rest = jobs.slice(UNFINISHED_SHOWN);
   /** @type {Note[]} */
-  const notes = [...tubes].map((tube) => ({ text: `More in ${tube} ›`, href: linkTo(tube, selectors()) }));
-  // "!" sorts before every character of a name, so the search continues after a tube that has a link of its own.
-  const rest = linkWith({ more: found.next_tube + (found.next ? "!" : "") });
-  if (found.next_tube && !view.tube) notes.push({ text: "Search the remaining tubes ›", href: rest });
-  if (view.more) notes.push({ text: "Earlier tubes were not searched for waiting jobs. Start again ›", href: linkWith({ more: "" }), tone: "quiet" });
-  return { jobs: found.jobs, notes };
+  const notes = [...new Set(rest.map((job) => job.tube))].map((tube) => ({ text: `More in ${tube} ›`, href: linkTo(tube, selectors()) }));
+  if (rest.length && !view.tube) notes.push({ text: "Search the later jobs ›", href: linkWith({ more: rest[0].id }) });
+  if (from) notes.push({ text: "Earlier waiting jobs were not searched. Start again ›", href: linkWith({ more: "" }), tone: "quiet" });
+  return { jobs, notes };
 }
 
 /**
