@@ -172,6 +172,38 @@ def a_paused_group_is_shown(page, _client, tool):
     page.sees("#event-rows [data-kind=group_pause]", "grouped")
 
 
+def a_late_count_opens_no_prompt(page, client, _tool):
+    fill(client, ["late"], 3)
+    page.execute_script("""
+        const send = fetch;
+        window.fetch = async (url, options) => {
+          const response = await send(url, options);
+          if (!url.startsWith("count?")) return response;
+          const counted = await response.json();
+          await new Promise((resolve) => (window.release = resolve));
+          return Object.assign(response, { json: async () => counted });
+        };""")
+
+    def open_prompt(button, question):
+        page.find(button).click()
+        page.sees("#question-title", question)
+
+    for meanwhile in (lambda: open_prompt("#bury", "Bury 3 jobs"), lambda: open_prompt("#pause", "Pause late"),
+                      lambda: visit(page, "many")):
+        visit(page, "late")
+        page.sees("#tube-title", "late")
+        page.value("window.release = null")
+        page.find("#clear").click()
+        until("the count", PATIENCE_S, lambda: page.value("Boolean(window.release)"), every=0.05)
+        meanwhile()
+        prompts = page.texts("#question-title")
+        page.execute_async_script("release(); setTimeout(arguments[0])")
+        equal(page.texts("#question-title"), prompts, "the prompt after a late count")
+        page.press(Keys.ESCAPE)
+    page.refresh()
+    page.sees("#verdict", "Survives")
+
+
 def lists(options):
     with Cluster(options, "address", nodes=1) as c, c.client() as client, Browser() as page:
         tool = create(c, client)
@@ -181,7 +213,8 @@ def lists(options):
         page.send_headers(night.HEADERS)
         page.get(f"http://{address}/")
         for step in (every_list_keeps_its_page, one_change_keeps_the_rest, the_keyboard_sets_a_period,
-                     nothing_says_what_was_left_out, schedules_tell_their_runs_apart, a_paused_group_is_shown):
+                     nothing_says_what_was_left_out, schedules_tell_their_runs_apart, a_paused_group_is_shown,
+                     a_late_count_opens_no_prompt):
             say(step.__name__)
             step(page, client, tool)
         equal(page.get_log("browser"), [], "the browser's console")

@@ -3,6 +3,7 @@
 import { agrees } from "./page_dialogs.js";
 import { $, setText } from "./page_draw.js";
 import { findNameOfKind } from "./page_kinds.js";
+import { linkWith } from "./page_links.js";
 import { api } from "./page_state.js";
 import { OUTSIDE_ADVICE, SYMFONY_ADVICE, count, describePeriod, number, visible } from "./page_text.js";
 
@@ -34,14 +35,23 @@ export const ACTIONS = {
   },
 };
 
+let clicks = 0;
+
+// Returns a function that tells whether the user still waits for this click's prompt. A count can take seconds, and
+// a late prompt would appear over another list, or replace the prompt that the user is about to confirm.
+function watchClick() {
+  const [click, address] = [++clicks, linkWith({})];
+  return () => click === clicks && address === linkWith({}) && !document.querySelector("dialog[open]");
+}
+
 // The server counts for a short time in each request, so that it can serve other pages meanwhile.
-/** @param {string} name @param {JobSelection} which */
-async function countJobs(name, which) {
+/** @param {string} name @param {JobSelection} which @param {() => boolean} isWanted */
+async function countJobs(name, which, isWanted) {
   /** @type {Counted} */
   let counted;
   do {
     counted = await api("GET", name, { ...which, list: counted?.list ?? 0, partial: 1 });
-  } while (counted.has_more);
+  } while (counted.has_more && isWanted());
   return counted;
 }
 
@@ -94,7 +104,10 @@ function describeFailures({ dead_letters, retrying }) {
 /** @param {string} name @param {JobSelection} selection @param {string} note */
 export async function actOn(name, selection, note = "") {
   const { verbs: [verb, working, done], counter, effect, none } = ACTIONS[name];
-  const counted = await countJobs(counter, selection);
+  const isWanted = watchClick();
+  const counted = await countJobs(counter, selection, isWanted);
+  const kind = counted.count && selection.kind && `Only the jobs of this kind: ${await findNameOfKind(selection)}`;
+  if (counted.has_more || !isWanted()) return;
   const unique = `This leaves out ${count(counted.skipped_unique, "job")} with a unique key, which a newer put may have matched.`;
   const outside = `This leaves out ${count(counted.skipped_outside, "dead letter")} that may be outside the namespace.`;
   const skipped = [
@@ -107,7 +120,6 @@ export async function actOn(name, selection, note = "") {
   const what = describe(selection, counted);
   const others = counted.tubes.filter((tube) => !Object.hasOwn(counted.owners, tube));
   const when = describePeriod(selection) && `Only the jobs that last failed ${describePeriod(selection)}.`;
-  const kind = selection.kind && `Only the jobs of this kind: ${await findNameOfKind(selection)}`;
   const details = [when, kind, note, others.length && `The dead letters are in ${listTubes(others)}.`, effect, skipped];
   if (await agrees(verb, what + (selection.condition ? "" : describeFailures(counted)), details.filter(Boolean).join("\n\n"))) {
     return runBatches(name, counted, `${working} ${what}`, done);
