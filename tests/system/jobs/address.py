@@ -74,8 +74,8 @@ def every_list_keeps_its_page(page, *_):
         first = keys(page, rows)
         following.click()
         page.find(f"{pager} button:first-of-type")
-        second = keys(page, rows)
-        check(second and not set(first) & set(second), f"the pages of {link}: {first}, {second}")
+        second = until("the second page has loaded", PATIENCE_S, lambda: keys(page, rows), every=0.05)
+        check(not set(first) & set(second), f"the pages of {link}: {first}, {second}")
         page.refresh()
         shows(page, rows, second)
         if "job-rows" in rows:
