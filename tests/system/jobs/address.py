@@ -133,6 +133,9 @@ def the_keyboard_sets_a_period(page, *_):
     page.sees("#period-scope", "period")
     page.find("#failure-redrive").click()
     agree(page, "6 failed jobs", "Retried 6 jobs")
+    for link, note in ("since=1000000000&kind=1", "selection"), ("page=2&from=1", "further"):
+        visit(page, f"mail?view=failed&{link}")
+        page.sees("#failure-jobs-note", note)
 
 
 def nothing_says_what_was_left_out(page, _client, _tool):

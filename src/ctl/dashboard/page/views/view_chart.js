@@ -79,6 +79,7 @@ function drawBand(name, since, until) {
 }
 
 function describeChart() {
+  if (!tally.result && !tally.error) return "Counting…";
   const { jobs = 0, undated = 0, next = 0 } = tally.result ?? {};
   return [
     tally.error?.message ?? (jobs ? HELP : ""),

@@ -18,8 +18,9 @@ const WHEN_EMPTY = {
 /** @param {Overview} overview */
 function describeEmpty({ chosen }) {
   const letters = view.name === "failed" && view.group ? chosen?.failed_elsewhere : 0;
-  if (!letters && describePeriod(view)) return `No ${view.name} job has its last failure in this period.`;
+  if (view.from) return `No further ${view.name} jobs.`;
   if (!letters && (view.group || view.schedule || view.kind)) return `No ${view.name} job is in this selection.`;
+  if (!letters && describePeriod(view)) return `No ${view.name} job has its last failure in this period.`;
   if (!letters) return WHEN_EMPTY[view.name];
   return `This list leaves out the tube's ${count(letters, "dead letter")} in other tubes. To find the group's, search all failed jobs for PATH=VALUE.`;
 }
