@@ -105,7 +105,8 @@ static bool decides(struct cb_span before, struct cb_span word, size_t digits_in
         return false;
     }
     bool is_status = ends_in(before, "status") || ends_in(before, "code") ||
-                     ends_in(before, "signal") || ends_in(before, "http");
+                     ends_in(before, "signal") || ends_in(before, "http") ||
+                     ends_in(before, "errno");
     bool is_class = ends_in(word, "error") || ends_in(word, "exception");
     return count_digits(word) == 0 || is_status || is_class ||
            (has_http_error(word) && (digits_in_field == 3 || ends_in(before, "error")));

@@ -39,6 +39,7 @@ static const struct {
     {TWO, "{\"error\":503,\"id\":1}", "{\"error\":404,\"id\":1}"},
     {TWO, "signal 9", "signal 11"},
     {TWO, "died of signal 9", "died of signal 11"},
+    {TWO, "write failed: errno=110", "write failed: errno=28"},
     {TWO, "status: 1", "status: -1"},
     {TWO, "with exit_code=1", "with exit_code=2"},
     {TWO, "with statusCode: 301", "with statusCode: 302"},
