@@ -11,7 +11,7 @@ const TITLES = { failed: "Failed jobs", retrying: "Retrying jobs" };
 /** @type {Record<string, string>} */
 const WHEN_EMPTY = {
   failed: "No failed jobs.",
-  retrying: "No retrying jobs. With the policy count-releases=no, a released job counts as retrying only after an error text.",
+  retrying: "No retrying jobs. With count-releases=errors or no, a job that was released with a delay counts only after an error text.",
 };
 
 // A group exists only within its tube, so its list lacks the dead letters that have left.

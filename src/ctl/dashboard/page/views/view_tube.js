@@ -89,7 +89,10 @@ async function pauseOrResume() {
   const { tube } = view;
   const isPaused = chosen?.pause_left_ms;
   const verb = isPaused ? "Resume" : "Pause";
-  if (await agrees(verb, tube, isPaused ? "Workers get its jobs again." : "Workers get none of its jobs. Puts are still accepted.")) {
+  const effect = isPaused
+    ? "This ends the tube's own pause. Workers get its jobs again, unless a pattern pauses it too."
+    : "Workers get none of its jobs. Puts are still accepted.";
+  if (await agrees(verb, tube, effect)) {
     const { warning } = await api("POST", "pause", { tube, time: isPaused ? 0 : $("pause-time").value });
     return `${verb}d ${tube}.${warning ? ` Warning: ${warning}.` : ""}`;
   }
