@@ -6,7 +6,7 @@ restore, and only in its namespace. --wait returns when nothing runs."""
 import shlex
 import subprocess
 
-from cbtest import manual, releases, testing
+from cbtest import dashboard, manual, releases, testing
 from cbtest.beanstalk import Refused
 from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.ports import free_address
@@ -97,6 +97,18 @@ def a_namespace_pauses_only_itself(options):
         equal(patterns(c), ["*"], "the patterns after the namespace has resumed")
 
 
+def the_dashboard_resumes_only_the_tube(options):
+    with Cluster(options, "window-dashboard", nodes=1) as c, c.tool.using(c.via_nodes).dashboard() as url:
+        put(c, "mail")
+        for name in "mail", "m*":
+            c.tool("pause", name, "1h", c.via_nodes)
+        refusal = dashboard.call(url, "POST", "pause", status=502, tube="mail", time=0)
+        check("'m*'" in refusal, f"it does not name the pattern: {refusal}")
+        check(not gives_a_job(c, "mail"), "the pattern's pause has ended")
+        c.tool("pause", "m*", "0", c.via_nodes)
+        check(gives_a_job(c, "mail"), "the tube's own pause has not ended")
+
+
 def restarts_and_restores_keep_it(options):
     with Cluster(options, "window-source", nodes=1) as source:
         backup = source.dir / "backup"
@@ -112,7 +124,8 @@ def restarts_and_restores_keep_it(options):
         for flags, wanted in ([], ["m*", "shop/*"]), (["--add"], []), (["--tube=mail"], []), (
                 ["--namespace=shop"], ["shop/*"]):
             with Cluster(options, "window-target", nodes=1) as c:
-                c.tool("restore", backup, *flags, c.via_nodes)
+                notes = c.tool("restore", backup, *flags, c.via_nodes).stderr
+                equal("coolbeans pauses" in notes, bool(wanted), f"whether a restore with {flags} mentions patterns")
                 equal(patterns(c), wanted, f"the patterns after a restore with {flags}")
                 for pattern in wanted:
                     c.tool("pause", pattern, "0", c.via_nodes)
@@ -170,5 +183,6 @@ def the_guide_works(options):
 
 if __name__ == "__main__":
     testing.main([nothing_runs_after_it_returns, it_waits_for_a_lost_worker_and_fails_if_the_pause_ends,
-                  a_namespace_pauses_only_itself, restarts_and_restores_keep_it, a_migration_refuses_it,
-                  an_older_member_refuses_until_it_is_upgraded, the_guide_works, manual.check_all_run])
+                  a_namespace_pauses_only_itself, the_dashboard_resumes_only_the_tube, restarts_and_restores_keep_it,
+                  a_migration_refuses_it, an_older_member_refuses_until_it_is_upgraded, the_guide_works,
+                  manual.check_all_run])

@@ -109,6 +109,7 @@ static bool into_directory(struct backup_run *r, const char *verb)
             load_schedules_print(cb_buf_span(&survey->schedules), verb, cli_notes(r->cli));
         tally_print_policies(r->policies, verb, cli_notes(r->cli));
         tally_print(&r->tally, verb, cli_notes(r->cli));
+        tally_note_paused_patterns(&r->tally);
         steps_print(&(struct steps){.dir = r->data_dir, .member = r->as}, cli_notes(r->cli));
     }
     survey_fini(survey);

@@ -21,6 +21,8 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
         if (t->tubes->len == 0 || !archive_pause_is_pattern(&pause)) {
             archive_pause_add(&pauses, &pause);
             t->pauses++;
+            t->has_paused_pattern |= archive_pause_is_pattern(&pause) &&
+                                     pause.until_ns > cb_clock_wall_ns(cb_clock_system());
         }
     }
     t->head = *head;
@@ -145,5 +147,14 @@ void tally_print_schedules(uint64_t n, const char *lead, FILE *out)
 {
     if (n > 0) {
         fprintf(out, "%s %" PRIu64 " schedule%s\n", lead, n, ctl_text_plural(n));
+    }
+}
+
+void tally_note_paused_patterns(const struct tally *t)
+{
+    if (t->has_paused_pattern) {
+        fputs("note: the pauses of patterns were restored too, so workers get no jobs from those "
+              "tubes yet; 'coolbeans pauses' lists them\n",
+              stderr);
     }
 }

@@ -19,8 +19,9 @@ struct tally {
     struct archive_head head;          /* without its pauses */
     uint64_t jobs, in_state[CB_STATE_BURIED + 1], bytes, largest, largest_id, pauses, policies;
     uint64_t schedules;
-    struct cb_buf *caps; /* receives the list of the namespaces' caps, unless it is NULL */
-    uint64_t shown_ns;   /* when progress was; 0: there is no terminal */
+    bool has_paused_pattern; /* whose pause has not ended yet */
+    struct cb_buf *caps;     /* receives the list of the namespaces' caps, unless it is NULL */
+    uint64_t shown_ns;       /* when progress was; 0: there is no terminal */
 };
 
 /* No `tubes`: all of them. A dead letter's origin also picks it. `next` may be NULL. */
@@ -31,5 +32,7 @@ void tally_print(const struct tally *t, const char *lead, FILE *out);
 /* One line, "LEAD 2 tube policies", unless n is 0. */
 void tally_print_policies(uint64_t n, const char *lead, FILE *out);
 void tally_print_schedules(uint64_t n, const char *lead, FILE *out);
+/* Says so if a restore has brought back the pause of a pattern. */
+void tally_note_paused_patterns(const struct tally *t);
 
 #endif
