@@ -177,7 +177,7 @@ BAD = [
     ("a feature in the seam's header", {TOP + "seam/seam.h": '#include "node/jsm/features/a.h"\n'}, "only the sources"),
     ("an unlisted header", {TOP + "features/a.c": '#include "node/jsm/features/retry.h"\n'}, "a uses retry"),
     ("an unlisted field", {TOP + "features/a_b.c": "t->groups;\n"}, "a uses group"),
-    ("a row that is not needed", {TOP + "features/pause.c": "\n"}, "pause no longer uses capacity"),
+    ("a row that is not needed", {TOP + "features/keep.c": "\n"}, "keep no longer uses failure"),
     ("a feature that sees records", {TOP + "features/a.c": '#include "node/jsm/records/a.h"\n'}, "may not see"),
     ("a state change elsewhere", {TOP + "bulk/a.c": "j->stored_state = 1;\n"}, "only queue/job.c"),
     ("a named level", {TOP + "queue/a.c": "m->level >= JSM_LEVEL_RECEIPTS;\n"}, "add a rule"),

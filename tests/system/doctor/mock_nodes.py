@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What the command-line tool makes of answers that no healthy cluster gives: nodes of this test's own making answer it."""
+"""The tool handles replies that no healthy cluster sends. They come from mock nodes."""
 
 import json
 import threading
@@ -134,7 +134,8 @@ def two_clusters_in_one_list(options):
     found = status(options, [ours[0], others[1]])
     equal([m["grpc"] for m in found["members"]], [n.address for n in ours], "the members")
     equal([m["grpc"] for m in found["other_clusters"]], [others[1].address], "who belongs to another cluster")
-    check("more than one cluster" in tool(options, [ours[0], others[1]], "remove", "n3", "--force", code=1), "no change then")
+    check("more than one cluster" in tool(options, [ours[0], others[1]], "remove", "n3", "--force", code=1),
+          "no change then")
     check("more than one cluster" in tool(options, [others[1], ours[0]], "delete", "1", code=1), "nor of a job")
     ours[2].values["cluster"] = 6  # it has another one's place
     check("n3 is unhealthy" in tool(options, ours, "status"), "one of another cluster at a member's address")
@@ -147,7 +148,8 @@ def one_node_by_two_names(options):
     again = nodes[1].address.replace("127.0.0.1", "localhost")
     for extra in (again, nodes[1].address):
         listed = tool(options, nodes, "status", "--json", extra=extra)
-        equal({m["grpc"] for m in json.loads(listed)["members"]}, {n.address for n in nodes}, f"the members, with {extra}")
+        equal({m["grpc"] for m in json.loads(listed)["members"]}, {n.address for n in nodes},
+              f"the members, with {extra}")
         equal(len(json.loads(listed)["members"]), 3, "rows")
 
 

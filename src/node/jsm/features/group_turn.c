@@ -73,6 +73,7 @@ static struct jsm_job *offer_of(const struct jsm_group *g)
     }
     struct jsm_job *j =
         rules->is_ordered && ready == &g->ready ? jsm_group_first(g) : jsm_job_of(ready->nodes[0]);
+    CB_ASSERT(j != NULL);
     return j->stored_state == CB_STATE_READY ? j : NULL;
 }
 
