@@ -3,15 +3,13 @@
 
 // ---- the page ----
 
-type InputId = "since" | "until" | "job-id" | `move-${"at" | "priority" | "to"}`;
-type ButtonId = `job-${"retry" | "take" | "move" | "delete"}`;
-type ElementOf<Id> = Id extends InputId ? HTMLInputElement
-  : Id extends ButtonId ? HTMLButtonElement
-  : Id extends "state" | "order" | "pause-time" ? HTMLSelectElement
-  : Id extends "job" | "move" | "question" | "working" ? HTMLDialogElement
-  : Id extends "period-scope" | "job-search" ? HTMLAnchorElement
-  : Id extends "progress" ? HTMLProgressElement
-  : HTMLElement;
+type Elements = Record<"since" | "until" | "job-id" | `move-${"at" | "priority" | "to"}`, HTMLInputElement> &
+  Record<`job-${"retry" | "take" | "move" | "delete"}`, HTMLButtonElement> &
+  Record<"state" | "order" | "pause-time", HTMLSelectElement> &
+  Record<"job" | "move" | "question" | "working", HTMLDialogElement> &
+  Record<"period-scope" | "job-search", HTMLAnchorElement> &
+  Record<"progress", HTMLProgressElement>;
+type ElementOf<Id> = Id extends keyof Elements ? Elements[Id] : HTMLElement;
 
 /** Parts of an address, or arguments of a request. */
 type Parts = Record<string, any>;
