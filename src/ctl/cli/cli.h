@@ -84,7 +84,7 @@ struct cli {
     const struct cli_command *command;
     const char *program; /* the prefix of error messages */
     char **operands;     /* ends with NULL */
-    void *options;       /* the command's own struct */
+    void *options;       /* the command's own struct; NULL if it has no options */
     unsigned needs;      /* the command's, unless its arguments need something else */
 
     const char *nodes, *proxy, *dir; /* NULL if not given */
