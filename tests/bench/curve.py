@@ -20,7 +20,7 @@ from cbtest.testing import equal
 
 PROXIES, CLIENTS_EACH = 50, 16
 RATES = [250, 500, 1000, 2000, 4000, 8000]
-LEADER = "leader, us per cycle"
+LEADER = "the leader's CPU us per cycle"
 KEYS = ["jobs/s", "put p50 ms", "put p99 ms", LEADER]
 LINES = {"put p50 ms": ("median", "#1f6feb"), "put p99 ms": ("99th percentile", "#bc4c00")}
 LEFT, RIGHT, TOP, BOTTOM = 64, 490, 44, 270
@@ -65,12 +65,8 @@ def draw(medians):
             + "".join(f"  {part}\n" for part in parts) + "</svg>\n")
 
 
-def main():
-    p = rounds.parser(__doc__)
-    p.add_argument("--svg", type=pathlib.Path, help="write the picture to this file")
-    p.set_defaults(rounds=3, work=rounds.TMPFS)
-    options = rounds.parse(p)
-    rates = sorted(map(int, options.tests)) or RATES
+def sweep(options, rates):
+    """Prints the table, and writes the picture to options.svg."""
     # On a shared host the proxies can starve the nodes into elections.
     with rounds.PackagedCluster(options, "curve", "--election-ms", 2000, proxies=PROXIES, start=False) as c:
         c.use_tls(FleetBundles(c))
@@ -78,12 +74,20 @@ def main():
         start_far_apart(c, 0.001)
         measure(options, c, rates[0])  # a new cluster is still creating its log files
         results = rounds.alternate(options, {rate: rate for rate in rates}, lambda rate: measure(options, c, rate))
-    rounds.header("offered cycles/s", *KEYS)
+    rounds.header("offered cycles/s", "completed", *KEYS[1:])
     for rate in rates:
         rounds.row(f"{rate:,}", *(rounds.cell(results, rate, key) for key in KEYS))
     if options.svg:
         options.svg.write_text(draw({rate: {key: statistics.median(r[rate][key] for r in results) for key in LINES}
                                      for rate in rates}))
+
+
+def main():
+    p = rounds.parser(__doc__)
+    p.add_argument("--svg", type=pathlib.Path, help="write the picture to this file")
+    p.set_defaults(rounds=3, work=rounds.TMPFS)
+    options = rounds.parse(p)
+    sweep(options, sorted(map(int, options.tests)) or RATES)
 
 
 if __name__ == "__main__":

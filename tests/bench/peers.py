@@ -304,6 +304,21 @@ def present(options):
     return [name for name in names if shutil.which(PEERS[name].program)]
 
 
+def build_loads(options, names):
+    if loads := {"waitaof_load" if name == "waitaof" else PEERS[name].load for name in names} - {None}:
+        rounds.build(options, *loads)
+
+
+def start_peers(c, names):
+    """Returns the targets of the cluster and of these peers."""
+    targets, started = {"coolbeans": Target(c.listen, list(c.pids().values()), None)}, {}
+    for name in names:
+        kind = PEERS[name]
+        started[kind] = started.get(kind) or kind(c, name).target()
+        targets[name] = started[kind]._replace(load="waitaof_load") if name == "waitaof" else started[kind]
+    return targets
+
+
 def main():
     p = rounds.parser(__doc__)
     p.add_argument("--peers", default=",".join(PEERS))
@@ -311,19 +326,13 @@ def main():
     options = rounds.parse(p)
     check(set(options.tests) <= set(LOADS), f"the loads are {', '.join(LOADS)}")
     names = present(options)
-    if loads := {"waitaof_load" if name == "waitaof" else PEERS[name].load for name in names} - {None}:
-        rounds.build(options, *loads)
+    build_loads(options, names)
     with rounds.PackagedCluster(options, "peers") as c:
-        targets = {"coolbeans": Target(c.listen, list(c.pids().values()), None)}
+        targets = start_peers(c, names)
         for build in options.other:
             other = c.cleanup.enter_context(rounds.PackagedCluster(options, "other", start=False))
             other.bin = build.resolve()
             targets[str(build)] = Target(other.start_all().listen, list(other.pids().values()), None)
-        started = {}
-        for name in names:
-            kind = PEERS[name]
-            started[kind] = started.get(kind) or kind(c, name).target()
-            targets[name] = started[kind]._replace(load="waitaof_load") if name == "waitaof" else started[kind]
         rounds.header("load", "queue", *COLUMNS)
         for load in sorted(options.tests or LOADS, key=lambda load: load == "even"):  # it has a table of its own
             compare(options, targets, load)

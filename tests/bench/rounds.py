@@ -93,8 +93,13 @@ def number(value):
 def spread(values):
     """Formats the median and the range."""
     values = sorted(values)
-    text = number(statistics.median(values))
-    return text if values[0] == values[-1] else f"{text} [{number(values[0])} to {number(values[-1])}]"
+    low, text, high = map(number, (values[0], statistics.median(values), values[-1]))
+    return text if low == high else f"{text} [{low} to {high}]"
+
+
+def ratio(results, a, b, key):
+    """Formats a / b, taken within each round."""
+    return spread(r[a][key] / max(r[b][key], 1e-9) for r in results)
 
 
 def cell(results, name, key, against=None):
@@ -103,7 +108,7 @@ def cell(results, name, key, against=None):
         return ""
     text = spread(r[name][key] for r in results)
     if against:
-        text += f" ({spread(r[against[0]][key] / max(r[against[1]][key], 1e-9) for r in results)})"
+        text += f" ({ratio(results, *against, key)})"
     return text
 
 
