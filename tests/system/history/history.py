@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The history says what happened to a job, with its worker's error text, and never disturbs a client."""
 
+import json
 import os
 import pty
 import shutil
@@ -269,6 +270,21 @@ def answers_name_what_they_lack(options):
 
 
 @testing.e2e
+def only_error_texts_need_the_history(options):
+    """A command that reads the history names the member whose history it cannot read."""
+    with Cluster(options, "counts") as c, c.client() as client:
+        keep(c, "*", "keep=1h")
+        for body in b"first", b"second":
+            bury_job(client, body)
+        c.stop(stopped := c.followers()[0])
+        tool, redrive = c.tool.using(c.via_nodes), ("redrive", "default", "--failed", "--json")
+        check(stopped in tool("jobs", "--failed").stderr, "a list has not read the history")
+        searched, counted = tool(*redrive, "--grep", "first"), tool(*redrive)
+        equal([json.loads(done.stdout) for done in (searched, counted)], [{"redriven": 1}] * 2, "the results")
+        equal([stopped in done.stderr for done in (searched, counted)], [True, False], "which has read the history")
+
+
+@testing.e2e
 def a_burst_and_a_stop_drop_nothing(options):
     count = 60_000
     with Cluster(options, "burst", nodes=1) as c, c.client() as client:
@@ -369,4 +385,4 @@ if __name__ == "__main__":
     testing.main([an_error_belongs_to_its_attempt, a_job_is_explained, only_a_missing_keep_needs_confirmation,
                   errors_never_fail_a_worker, it_survives_failures, a_broken_file_disturbs_nobody,
                   a_reset_cluster_shows_no_lost_job, a_recovered_cluster_shows_no_lost_job,
-                  answers_name_what_they_lack, a_burst_and_a_stop_drop_nothing])
+                  answers_name_what_they_lack, only_error_texts_need_the_history, a_burst_and_a_stop_drop_nothing])
