@@ -11,6 +11,19 @@ const REPLY_TIMEOUT_MS = 35_000 // outlasts an outage that the proxy survives, a
 /** @typedef {{ status: string, id: string, body: string }} Reply */
 /** @typedef {{ id: string, body: string, touch: () => Promise<unknown> }} Job */
 
+/** A handler throws this if a retry cannot help. The job is buried with its error text. */
+export class PermanentError extends Error {}
+
+/** A handler throws this if the job cannot run yet. It runs again later, and has no error text. */
+export class Postponed extends Error {
+    /** @param {number} seconds */
+    constructor(seconds) {
+        if (seconds >>> 0 !== seconds) throw new RangeError(`invalid delay ${inspect(seconds)}`)
+        super(`postponed by ${seconds} s`)
+        this.seconds = seconds
+    }
+}
+
 /** Sends commands without waiting for earlier replies, which arrive in the same order. */
 class Connection {
     // Only #timer keeps the process alive, so it can exit once every command has its reply.
@@ -143,13 +156,21 @@ async function runNextJob(connection, handler) {
     try {
         await handler({ id, body, touch: () => connection.send(`touch ${id}`, 'TOUCHED') })
     } catch (error) {
-        console.error(`job ${id} failed: ${error?.message ?? error}`)
-        await connection.send(putCommand(`error ${id} ${inspect(error)}`, [0, 0, 1]), 'INSERTED')
-        const [, priority] = (await connection.send(`stats-job ${id}`, 'OK')).body.match(/^pri: (\d+)/m)
-        await connection.send(`release ${id} ${priority} 0`, 'RELEASED') // the tube's policy delays the retry
+        await returnJob(connection, id, error)
         return
     }
     await connection.send(`delete ${id}`, 'DELETED')
+}
+
+/** @type {(connection: Connection, id: string, error: any) => Promise<Reply>} */
+async function returnJob(connection, id, error) {
+    const [, priority] = (await connection.send(`stats-job ${id}`, 'OK')).body.match(/^pri: (\d+)/m)
+    if (error instanceof Postponed) return connection.send(`release ${id} ${priority} ${error.seconds}`, 'RELEASED')
+
+    console.error(`job ${id} failed: ${error?.message ?? error}`)
+    await connection.send(putCommand(`error ${id} ${inspect(error)}`, [0, 0, 1]), 'INSERTED')
+    if (error instanceof PermanentError) return connection.send(`bury ${id} ${priority}`, 'BURIED')
+    return connection.send(`release ${id} ${priority} 0`, 'RELEASED') // the tube's policy delays the retry
 }
 
 if (import.meta.main) {

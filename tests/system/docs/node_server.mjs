@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { Socket } from 'node:net'
 import { mock } from 'node:test'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { put, work } from './jobs.mjs'
+import { PermanentError, Postponed, put, work } from './jobs.mjs'
 
 const range = length => Array.from({ length }, (_, i) => i)
 
@@ -57,6 +57,21 @@ async function aLongErrorTextKeepsTheWorker() {
     mock.restoreAll()
 }
 
+async function aHandlerPostponesOrGivesUp() {
+    await put('choices', 'later')
+    await put('choices', 'hopeless')
+    const errors = mock.method(console, 'error', () => {})
+    const began = performance.now()
+    const runs = await take('choices', 3, (job, run) => {
+        if (job.body === 'hopeless') throw new PermanentError('no such customer')
+        if (run === 1) throw new Postponed(1)
+    })
+    assert.deepEqual(runs, ['later', 'hopeless', 'later'])
+    assert.ok(performance.now() - began >= 1000)
+    assert.equal(errors.mock.callCount(), 1)
+    mock.restoreAll()
+}
+
 async function touchReportsAnExpiredTtr() {
     await put('slow', 'job', { ttr: 1 })
     const first = Promise.withResolvers(), second = Promise.withResolvers()
@@ -96,5 +111,6 @@ await concurrentPutsKeepTheirTubes()
 await manyPutsShareOneWrite()
 await badPutsAffectNoOther()
 await aLongErrorTextKeepsTheWorker()
+await aHandlerPostponesOrGivesUp()
 await touchReportsAnExpiredTtr()
 await bothSidesSurviveAProxyCrash()

@@ -51,6 +51,7 @@ def tubes_errors_and_a_proxy_crash(options):
         print(c.log("cases"))
         with c.client() as client:
             equal(client.stats_tube("default")["total-jobs"], 0, "jobs in the tube default")
+            equal(client.stats_tube("choices")["current-jobs-buried"], 1, "jobs with a permanent error")
 
 
 if __name__ == "__main__":
