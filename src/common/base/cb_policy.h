@@ -121,8 +121,6 @@ uint32_t cb_policies_level(const struct cb_policies *set);
 /* Returns true if any policy of a decoded set turns the key on. */
 bool cb_policies_have(const struct cb_policies *set, enum cb_policy_key key);
 
-/* From this feature level on, `expire` deletes no job for which cb_policies_spare returns true. */
-#define CB_POLICY_LEVEL_SPARES 6
 /* Returns true if `p`, which may be NULL, would delete expired jobs, but the pattern that sets its
  * `expire` also matches `origin`: the tube that dead-lettered a job, or an empty span. A job that
  * its framework has marked as failed has no known origin, so any prefix may match that. */

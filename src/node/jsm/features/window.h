@@ -229,7 +229,6 @@ void jsm_standbys_release_soon(struct jsm_conn *c);
 void jsm_standbys_drop(struct jsm_conn *c);
 /* Its timer is due. */
 void jsm_standby_run(struct jsm *m, struct jsm_timer *timer);
-bool jsm_standbys_exist_for(const struct jsm_tube *t);
 void jsm_standbys_fini(struct jsm *m);
 /* Appends a request of a connection, which may be NULL, and a flag that needs the connection. */
 void jsm_request_encode(const struct jsm_conn *c, uint64_t request, bool flag, struct cb_buf *out);

@@ -155,18 +155,6 @@ void jsm_standby_run(struct jsm *m, struct jsm_timer *timer)
     destroy(m, s);
 }
 
-bool jsm_standbys_exist_for(const struct jsm_tube *t)
-{
-    CB_LIST_FOREACH(it, &t->machine->windows->standbys)
-    {
-        if (cb_span_eq(CB_CONTAINER(it, struct jsm_standby, all_link)->put.tube,
-                       jsm_tube_name(t))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void jsm_standbys_fini(struct jsm *m)
 {
     CB_LIST_FOREACH_SAFE(it, tmp, &m->windows->standbys)

@@ -32,11 +32,6 @@ void jsm_invert_rule(struct jsm *m, enum jsm_rule rule)
     m->rules ^= UINT64_C(1) << rule;
 }
 
-bool jsm_read_rule(const struct jsm *m, enum jsm_rule rule)
-{
-    return jsm_has(m, rule);
-}
-
 uint32_t jsm_level(const struct jsm *m)
 {
     return m->level;
