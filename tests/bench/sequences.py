@@ -122,7 +122,7 @@ def compare_queues(options, c):
     if shutil.which(peers.Valkey.program):
         queues["Valkey with `WAIT 1`"] = valkey_queue(options, c)
     results = rounds.alternate(options, queues, lambda steps: time_queue(options, steps))
-    rounds.header("queue", "a dispatch, ms", "a job, ms")
+    rounds.header("queue", "to put a job, ms", "to take and finish it, ms")
     for name in queues:
         rounds.row(name, *(rounds.cell(results, name, key) for key in ("dispatch", "job")))
 
