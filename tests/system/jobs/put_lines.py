@@ -96,6 +96,16 @@ def a_line_is_sent_while_the_input_pauses(options):
                       {"stored": [1], "in_doubt": [], "refused": [], "next_line": 2}, f"after a {way}")
 
 
+def a_closed_stream_is_not_the_connection(options):
+    with Cluster(options, "closed", nodes=1) as c, c.client() as client:
+        for tube, redirection, stored in ("out", ">&-", 1), ("in", "<&-", 0):
+            done = c.tool("put", tube, "--lines", c.via_proxy, feed=b"one\n", code=1, timeout=30,
+                          prefix=["sh", "-c", f'exec "$@" {redirection}', "sh"])
+            check("in doubt: none" in done.stderr, done.stderr)
+            client.use(tube)
+            equal(client.stats_tube(tube)["total-jobs"], stored, f"the jobs with {redirection}")
+
+
 def mixed_and_missing_replies(options):
     """The server is a script, because a real one cannot be made to refuse one put among others."""
     for closes in True, False:
@@ -125,4 +135,4 @@ def mixed_and_missing_replies(options):
 if __name__ == "__main__":
     testing.need("beanstalkd")
     testing.main([each_line_is_a_job, a_refusal_says_where_to_continue, a_line_is_sent_while_the_input_pauses,
-                  mixed_and_missing_replies])
+                  a_closed_stream_is_not_the_connection, mixed_and_missing_replies])

@@ -80,16 +80,6 @@ static bool open_notifications(struct supervisor *s)
     return true;
 }
 
-/* Otherwise the next descriptor that is opened would become a standard stream. */
-static void fill_standard_streams(void)
-{
-    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
-        if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) < 0) {
-            return;
-        }
-    }
-}
-
 bool supervisor_open(struct supervisor *s, struct cb_buf *error)
 {
     *s = (struct supervisor){.node.name = "node",
@@ -97,7 +87,6 @@ bool supervisor_open(struct supervisor *s, struct cb_buf *error)
                              .dashboard.name = "dashboard",
                              .lock = -1,
                              .notifications = -1};
-    fill_standard_streams();
     s->signals = open_signals();
     if (s->signals < 0 || !open_notifications(s)) {
         return CB_FAIL(error, "cannot prepare to supervise the daemons: %s", strerror(errno));

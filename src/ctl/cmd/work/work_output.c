@@ -170,9 +170,7 @@ static void *run(void *stream)
 
 void work_output_prepare(void)
 {
-    int null;
-    while ((null = open("/dev/null", O_RDWR)) >= 0 && null <= STDERR_FILENO) {
-    }
+    int null = open("/dev/null", O_RDWR);
     if ((fcntl(out->fd, F_GETFL) & O_ACCMODE) == O_RDONLY) {
         (void)dup2(null, out->fd);
     }
