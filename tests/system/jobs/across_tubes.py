@@ -74,6 +74,10 @@ def an_older_leader_needs_the_upgrade(options):
         with tool.dashboard() as url:
             check("upgrade" in dashboard.call(url, "GET", "unfinished", status=502, search="ller"), "the advice")
             equal(unfinished(url, tube="b", search="ller"), {4: "b", 5: "b"}, "the search of one tube")
+        # Beside a large tube, a few others are listed one by one, which this leader can do.
+        tool("put", "large", "--lines", feed=b"x\n" * 4096)
+        tool("policy", "set", "large", "expire=1d")
+        equal(expired(tool, "*"), [5, 1], "the jobs and the further tubes beside a large one")
 
 
 if __name__ == "__main__":
