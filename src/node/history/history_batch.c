@@ -36,6 +36,7 @@ void history_batch_add_event(struct cb_buf *batch,
                                 .pri = e->pri,
                                 .size = (uint32_t)e->body.len,
                                 .is_only_edited = e->is_only_edited,
+                                .is_return = e->is_return,
                                 .is_move = e->is_move,
                                 .left_ms = e->left_ns / CB_NS_PER_MS};
     for (size_t i = 0; i < HISTORY_TEXT_END; i++) {

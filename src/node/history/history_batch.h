@@ -39,7 +39,7 @@ struct history_item {
             uint64_t created_ns;
             uint64_t share; /* history_share of its namespace */
             uint32_t attempt, pri, size;
-            bool is_only_edited, is_move;
+            bool is_only_edited, is_return, is_move;
             uint64_t left_ms;
         };
     };

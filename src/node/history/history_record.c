@@ -124,13 +124,37 @@ static void prepare_for_history(struct history_record *r, struct cb_span next)
     }
 }
 
-/* Returns true if a redrive or a move brings error texts from outside into a namespace. Without
- * `keep`, the record lacks that step, by which a query would hide them from the team. */
-static bool imports_errors(const struct history_record *r, const struct history_item *e)
+/* Keeps only the error texts that follow a step into the namespace. */
+static void remove_errors_outside(struct wire_record *f, struct cb_span ns)
+{
+    bool is_inside = false;
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < f->n_steps; i++) {
+        const struct wire_step s = f->steps[i];
+        if (cb_step_sets_tube(s.kind, s.text.len > 0)) {
+            is_inside = cb_namespace_contains(ns, s.text);
+        }
+        f->steps[n] = s;
+        n += is_inside || s.kind != CB_STEP_ERROR;
+    }
+    f->n_steps = n;
+}
+
+/* Removes the error texts that a redrive or a move brings into a namespace, unless a query can hide
+ * them from the team. A record does not name its first tube, and without `keep` it names none. */
+static void prepare_for_namespace(struct history_record *r, const struct history_item *e)
 {
     struct cb_span ns = cb_namespace_of(history_item_text(e, HISTORY_TUBE));
-    return (e->step == CB_STEP_REDRIVEN || e->step == CB_STEP_MOVED) && r->kept_in.len == 0 &&
-           !cb_namespace_contains(ns, r->fields.tube);
+    if ((e->step != CB_STEP_REDRIVEN && e->step != CB_STEP_MOVED) ||
+        cb_namespace_contains(ns, r->fields.tube)) {
+        return;
+    }
+    struct cb_span next = history_item_text(e, HISTORY_KEPT_IN);
+    if (r->kept_in.len == 0) {
+        history_record_clear(r);
+    } else if (!e->is_return && (next.len == 0 || cb_namespace_contains(ns, next))) {
+        remove_errors_outside(&r->fields, ns);
+    }
 }
 
 void history_record_apply(struct history_record *r, const struct history_item *event)
@@ -141,9 +165,7 @@ void history_record_apply(struct history_record *r, const struct history_item *e
         add_late_error(f, event);
         return;
     }
-    if (imports_errors(r, event)) {
-        history_record_clear(r);
-    }
+    prepare_for_namespace(r, event);
     if (has_job) {
         prepare_for_history(r, history_item_text(event, HISTORY_KEPT_IN));
         describe_job(r, event);

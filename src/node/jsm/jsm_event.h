@@ -27,6 +27,7 @@ struct jsm_event {
     uint64_t created_ns;
     uint32_t pri;
     bool is_only_edited; /* all its reservations were edits, so it has had no worker */
+    bool is_return;      /* a redrive into the namespace from which the job was dead-lettered */
     bool is_move;        /* a move, or the release of an edit... */
     uint64_t left_ns;    /* ...and the time until the job is due */
 };

@@ -420,8 +420,31 @@ def a_change_of_keep_reveals_no_earlier_step(options):
             check(SECRET not in shown, f"after {change}, the team sees {shown}")
 
 
+def a_record_brings_no_error_into_a_namespace(options):
+    """All tubes have `keep`, so the record follows its job. The team's own dead letter keeps its error."""
+    with Cluster(options, "follows", nodes=1) as c, c.client() as worker:
+        tool = c.tool.using(c.via_nodes)
+        tool("policy", "set", "*", "keep=1h")
+        for tube in "lettered", "shop/own":
+            tool("policy", "set", tube, "max-attempts=1", "dead-letter=dead")
+        for source, end, command in (("buried", worker.bury, "redrive buried --failed"),
+                                     ("released", worker.release, "move released --yes"),
+                                     ("lettered", worker.release, "redrive dead"),
+                                     ("shop/own", worker.release, "redrive dead")):
+            worker.use(source)
+            job = worker.put(b"x")
+            fail(worker, job, "the first error", end)
+            until("the first error", 30, lambda: "first error" in tool.text("show", job))
+            tool(*command.split(), "--to=shop/x")
+            fail(worker, job, "the second error", worker.bury)
+            shown = until("the second error", 30,
+                          lambda: "second error" in (text := tool.text("show", job, "--namespace=shop")) and text)
+            equal("first error" in shown, source == "shop/own", f"whether the team sees the error in {source}")
+
+
 if __name__ == "__main__":
     testing.main([nothing_of_the_neighbor, events_of_the_own_namespace,
                   dead_letters_in_one_outside_tube, dead_letters_with_a_history,
                   a_dead_letter_that_a_put_can_update_is_deleted, clear_keeps_a_job_that_became_a_dead_letter_meanwhile,
-                  tails_leave_room, a_change_of_keep_reveals_no_earlier_step])
+                  tails_leave_room, a_change_of_keep_reveals_no_earlier_step,
+                  a_record_brings_no_error_into_a_namespace])

@@ -1,5 +1,6 @@
 #include "node/jsm/features/event.h"
 
+#include "common/base/cb_namespace.h"
 #include "common/base/cb_peer.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/group.h"
@@ -110,6 +111,8 @@ static void report(const struct jsm_job *j,
     struct jsm_event event = event_of(j, step, kept);
     if (step == CB_STEP_PUT) {
         event.text = m->listener->schedule;
+    } else if (step == CB_STEP_REDRIVEN) {
+        event.is_return = m->listener->is_return;
     } else if (step == CB_STEP_MOVED) {
         event.text = why == JSM_BY_TRANSFER ? event.tube : CB_SPAN_NULL;
         event.is_move = true;
@@ -126,6 +129,13 @@ static bool held_last(const struct jsm_conn *c, const struct jsm_job *j)
 {
     return j->holder == c || (c->latest_job == j->id && c->latest_reserves == j->reserves &&
                               c->latest_kicks == j->kicks);
+}
+
+/* A redrive has removed the job's origin by the time of its event. */
+void jsm_event_job_moved(const struct jsm_job *j)
+{
+    j->tube->machine->listener->is_return =
+        cb_namespace_contains(cb_namespace_of(jsm_tube_name(j->tube)), jsm_failure_origin(j));
 }
 
 void jsm_event_job_entered(struct jsm_job *j, enum jsm_transition why)
