@@ -17,10 +17,11 @@ struct pause_escape {
     uint64_t unsure; /* their tube has more paused groups than the leader lists */
     json_t *tubes;
     struct ctl_tubes all; /* listed once the jobs have come from many tubes */
+    uint64_t listing_ms;  /* how long that took */
 };
 
-/* Counts the job if its tube or its group is paused in `from`. A pause in `to` makes no
- * difference, because it may end sooner. */
+/* Counts the job if its tube or its group is paused in `from`. Only a pattern that holds `to` for
+ * as long as `from` makes up for the tube's pause. `to` must be the same in each call. */
 CB_MUST_USE bool pause_escape_add(struct pause_escape *e,
                                   struct ctl_queue *q,
                                   struct cb_span from,

@@ -182,6 +182,26 @@ def pauses_of_many_origins_are_found(options):
         equal(re.findall(r"\b(\d+) jobs?\b", done.stderr), ["3", "2"], "the jobs that leave paused tubes and groups")
 
 
+def a_pattern_that_holds_both_tubes_is_not_left(options):
+    with Cluster(options, "move-pattern", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        tool("policy", "set", "old-*", "group=json:0", "max-attempts=1", "dead-letter=dead")
+        for n in range(20):
+            client.use(f"old-{n}")
+            fail(client, client.put(b'["a"]'))
+        job = client.put(b'["a"]')
+        tool("pause", "old-*", "1h")
+        tool.refuses("paused tube", "move", job, "--to=new", code=(1, 2))
+        tool("pause", "*", "2h")
+        check("pause" not in tool("move", job, "--to=new", "--yes").stderr, "a warning for a job that stays paused")
+        for n in 0, 17, 18:
+            tool("pause", f"old-{n}", "3h")
+        for n in 1, 19:
+            tool("pause", f"old-{n}", "3h", "--group=a")
+        equal(re.findall(r"\b(\d+) jobs?\b", tool("redrive", "dead", "--to=new", "--json").stderr), ["3", "2"],
+              "the jobs that leave longer pauses of tubes and groups")
+
+
 def a_dead_letter_outside_the_namespace_has_its_group(options):
     with Cluster(options, "move-outside", nodes=1) as c, c.client() as client:
         c.tool("policy", "set", "shop/old", "group=json:0", "max-attempts=1", "dead-letter=outside", c.via_nodes)
@@ -255,6 +275,6 @@ if __name__ == "__main__":
     testing.main([by_id_on_both_routes, the_history_follows_a_job_into_a_tube_without_keep,
                   a_selection_prompts_and_skips, policies_limit_a_new_tube,
                   no_job_leaves_a_pause_unnoticed, pauses_of_many_origins_are_found,
-                  a_dead_letter_outside_the_namespace_has_its_group,
+                  a_pattern_that_holds_both_tubes_is_not_left, a_dead_letter_outside_the_namespace_has_its_group,
                   a_team_learns_of_dead_letters_that_it_does_not_bury, a_backup_holds_them,
                   the_stored_backup_restores], testing.parse(p))
