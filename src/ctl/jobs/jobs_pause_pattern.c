@@ -48,7 +48,8 @@ static void find_holder(struct ctl_queue *nodes, void *data)
 
 /* A proxy shows only the time, and only for a tube that exists. It is asked first, because the
  * nodes may be out of reach. */
-bool jobs_check_resumed(struct ctl_queue *q, const char *name, bool by_proxy)
+static bool check_not_held(
+    struct ctl_queue *q, const char *name, bool by_proxy, const char *prefix, const char *suffix)
 {
     bool exists = by_proxy && beanstalk_ask(&q->proxy, "stats-tube %s", name) &&
                   beanstalk_said(&q->proxy, "OK");
@@ -63,9 +64,19 @@ bool jobs_check_resumed(struct ctl_queue *q, const char *name, bool by_proxy)
         cb_buf_printf(&h.text, "%s; 'coolbeans pauses' lists the patterns that hold it",
                       ctl_text_time(left_s * 1000).text);
     }
-    bool ok = cb_buf_len(&h.text) == 0 ||
-              CB_FAIL(q->error, "%s has no pause of its own now, but stays paused for %.*s", name,
-                      CTL_TEXT(cb_buf_span(&h.text)));
+    bool ok = cb_buf_len(&h.text) == 0 || CB_FAIL(q->error, "%s%s%s stays paused for %.*s", prefix,
+                                                  name, suffix, CTL_TEXT(cb_buf_span(&h.text)));
     cb_buf_fini(&h.text);
     return ok;
+}
+
+bool jobs_check_resumed(struct ctl_queue *q, const char *name, bool by_proxy)
+{
+    return check_not_held(q, name, by_proxy, "", " has no pause of its own now, but");
+}
+
+bool jobs_check_groups_resumed(struct ctl_queue *q, const char *tube)
+{
+    return check_not_held(q, tube, false,
+                          "no named group has a pause of its own now, but the tube ", "");
 }

@@ -64,6 +64,18 @@ def nothing_runs_after_it_returns(options):
         check(client.stats_tube("held")["pause-time-left"] > THREE_DAYS - 600, "the tube's own pause has changed")
 
 
+def a_resumed_group_is_still_held(options):
+    with Cluster(options, "window-group", nodes=1) as c:
+        tool, groups = c.tool.using(c.via_nodes), ("--group=a", "--group=b")
+        tool("policy", "set", "mail", "group=json:0")
+        put(c, "mail", b'["b"]')
+        tool("pause", "mail", "1h", *groups)
+        tool("pause", "*", "1h")
+        equal(tool.refuses("stays paused", "pause", "mail", "0", *groups).stdout, "", "the output")
+        tool("pause", "*", "0")
+        check(gives_a_job(c, "mail"), "the last group has kept its own pause")
+
+
 def it_waits_for_a_lost_worker_and_fails_if_the_pause_ends(options):
     with Cluster(options, "window-ends", nodes=1, proxies=2) as c, c.client() as client:
         c.tool("policy", "set", "default", "group=json:g", "ordered=yes", "expire=1h", c.via_nodes)
@@ -183,6 +195,7 @@ def the_guide_works(options):
 
 if __name__ == "__main__":
     testing.main([nothing_runs_after_it_returns, it_waits_for_a_lost_worker_and_fails_if_the_pause_ends,
+                  a_resumed_group_is_still_held,
                   a_namespace_pauses_only_itself, the_dashboard_resumes_only_the_tube, restarts_and_restores_keep_it,
                   a_migration_refuses_it, an_older_member_refuses_until_it_is_upgraded, the_guide_works,
                   manual.check_all_run])

@@ -56,7 +56,6 @@ static bool pause_one(struct cli *cli, struct ctl_queue *q, const char *group, u
         cb_buf_printf(&cli->out, "%s %.*s%s%s\n", seconds > 0 ? "paused" : "resumed",
                       CTL_TEXT(cb_buf_span(&name)), seconds > 0 ? " for " : "",
                       seconds > 0 ? ctl_text_time((uint64_t)seconds * 1000).text : "");
-        cli_flush(cli);
     }
     cb_buf_fini(&name);
     return ok;
@@ -75,6 +74,10 @@ static bool pause_groups(struct cli *cli,
             }
             return false;
         }
+    }
+    if (seconds == 0 && !jobs_check_groups_resumed(q, cli->operands[0])) {
+        cb_buf_clear(&cli->out);
+        return false;
     }
     return true;
 }
@@ -143,7 +146,6 @@ pause_pattern(struct cli *cli, struct ctl_queue *q, uint32_t seconds, uint64_t *
                       ctl_text_time(*earlier_s * 1000).text);
     }
     cb_buf_append_str(&cli->out, "\n");
-    cli_flush(cli);
     return true;
 }
 
@@ -295,6 +297,7 @@ static enum cli_exit run_pause(struct cli *cli)
     } else {
         ok = ok && pause_one(cli, q, nullptr, seconds);
     }
+    cli_flush(cli);
     if (!ok || (o->waits && !wait_for_workers(cli, q))) {
         return CLI_FAILED;
     }

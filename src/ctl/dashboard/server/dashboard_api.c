@@ -167,7 +167,8 @@ static json_t *post_pause(struct ctl_queue *q, const struct dashboard_args *a)
 static json_t *post_pause_group(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct jobs_warnings warnings = {0};
-    if (!jobs_pause_group(q, a->tube, a->group, a->seconds, &warnings)) {
+    if (!jobs_pause_group(q, a->tube, a->group, a->seconds, &warnings) ||
+        (a->seconds == 0 && !jobs_check_groups_resumed(q, a->tube))) {
         return NULL;
     }
     json_t *list = json_array();
