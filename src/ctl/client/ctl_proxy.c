@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/cb_namespace.h"
+#include "common/sys/cb_listen.h"
 
 static bool dial(struct beanstalk *p, const struct ctl_targets *t)
 {
@@ -43,6 +44,22 @@ static enum ctl_server request_cluster(struct beanstalk *p, const char *ns, uint
     return beanstalk_expect(p, "OK") ? CTL_SERVER_PROXY : CTL_SERVER_FAILED;
 }
 
+static bool is_on_another_host(const struct beanstalk *p)
+{
+    char peer[CB_ADDRESS_MAX];
+    return p->fd >= 0 && cb_listen_peer(p->fd, peer) && !cb_listen_peer_is_local(p->fd);
+}
+
+static bool has_only_loopback_nodes(const struct ctl_targets *t)
+{
+    struct cb_addr a;
+    unsigned i = 0;
+    while (i < t->n && cb_addr_parse(&a, t->v[i]) == CB_ADDR_OK && cb_addr_is_loopback(&a)) {
+        i++;
+    }
+    return i > 0 && i == t->n;
+}
+
 enum ctl_server ctl_proxy_identify(struct ctl_targets *t, struct cb_buf *error)
 {
     char nodes[CB_CLUSTER_NODES_MAX * CB_ADDRESS_MAX];
@@ -50,9 +67,16 @@ enum ctl_server ctl_proxy_identify(struct ctl_targets *t, struct cb_buf *error)
     enum ctl_server server =
         dial(&p, t) ? request_cluster(&p, t->ns, &t->cluster) : CTL_SERVER_FAILED;
     beanstalk_stat(&p, "nodes", nodes, sizeof(nodes));
+    bool is_remote = is_on_another_host(&p);
     beanstalk_close(&p);
     bool lists_nodes = server == CTL_SERVER_PROXY && (t->ns == NULL || nodes[0] != '\0');
-    return !lists_nodes || ctl_targets_add(t, nodes, error) ? server : CTL_SERVER_FAILED;
+    if (lists_nodes && !ctl_targets_add(t, nodes, error)) {
+        return CTL_SERVER_FAILED;
+    }
+    /* On this host, these addresses lead nowhere or to another cluster. */
+    t->has_hidden_nodes = is_remote && has_only_loopback_nodes(t);
+    t->n = t->has_hidden_nodes ? 0 : t->n;
+    return server;
 }
 
 static bool belongs_to(struct beanstalk *p, const char *ns, uint64_t expected)

@@ -83,5 +83,20 @@ def all_addresses_are_only_a_default(net):
     c.end(False)
 
 
+def another_host_does_not_dial_its_own_loopback(net):
+    c, other = serve.rig(net, "remote"), net.host(11)
+    listeners(c, "serve", *SERVE, "-l", "::")
+    tool = c.tool.using(f"--proxy={OWN}:11300")
+    job = tool.json("put", "mail", "x", host=other)["id"]
+    tool("put", "mail", "y", "--namespace=shop", host=other)
+    for command in "tubes", "status", "clear mail --yes", f"delete {job} --namespace=shop":
+        tool.refuses("on that host", *command.split(), host=other)
+    equal([t["name"] for t in tool.json("tubes")["tubes"] if t["ready"]], ["mail", "shop/mail"], "the tubes")
+    for command in f"show {job}", "pause mail 1h", f"delete {job}":
+        tool(*command.split(), host=other)
+    c.stop("serve")
+    c.end(False)
+
+
 if __name__ == "__main__":
-    lab.main([loopback, without_ipv6, all_addresses_are_only_a_default])
+    lab.main([loopback, without_ipv6, all_addresses_are_only_a_default, another_host_does_not_dial_its_own_loopback])
