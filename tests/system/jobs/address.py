@@ -136,6 +136,9 @@ def the_keyboard_sets_a_period(page, *_):
     for link, note in ("since=1000000000&kind=1", "selection"), ("page=2&from=1", "further"):
         visit(page, f"mail?view=failed&{link}")
         page.sees("#failure-jobs-note", note)
+    visit(page, "mail?view=failed&kind=0")
+    page.sees("#failure-job-rows", "usual")
+    check("kind" not in "".join(page.texts("#failure-scope")), "all kinds are shown as one")
 
 
 def nothing_says_what_was_left_out(page, _client, _tool):

@@ -96,6 +96,7 @@ function readAddress() {
   for (const [key, valid] of Object.entries(POSITIONS)) view[key] = valid.test(query.get(key) ?? "") ? query.get(key) : "";
   if (!hasPeriod()) Object.assign(view, { since: "", until: "" });
   if (view.name !== "failed" && view.name !== "retrying") view.kind = "";
+  if (Number(view.kind) === 0) view.kind = ""; // the server takes 0 for all kinds
   for (const [id, fallback] of Object.entries(CONTROLS)) {
     const control = /** @type {HTMLInputElement} */ ($(id));
     const value = query.get(id) ?? fallback;
