@@ -331,7 +331,9 @@ static void report(struct run *r)
     json_t *stored = describe(r, STORED, "lines stored: ");
     json_t *in_doubt = describe(r, IN_DOUBT, "in doubt: ");
     json_t *refused = describe(r, REFUSED, "to put again: ");
-    cb_buf_printf(&r->cli->error, "continue at line %" PRIu64 ", as with 'tail -n +%" PRIu64 "'",
+    cb_buf_printf(&r->cli->error,
+                  "continue at line %" PRIu64 " of this input, as by adding '| tail -n +%" PRIu64
+                  "' to it",
                   r->next_line, r->next_line);
     json_t *all = json_pack("{s:o,s:o,s:o,s:I}", "stored", stored, "in_doubt", in_doubt, "refused",
                             refused, "next_line", (json_int_t)r->next_line);
