@@ -9,11 +9,12 @@ import re
 CORRECTIONS: list[tuple[str, str, str]] = [
     (r"^restore .*--tube emails", r"has (tube failed: |job )", "It also loads the dead letters"),
     (r"GET overview", r"lacks GET overview\S*\.tracks_failures", "`tracks_failures`"),
+    (r"GET unfinished", r"^old daemons: (lacks )?GET unfinished\?tube=[&.: ]", "dashboard's search of all tubes"),
     (r"POST clear", r"lacks POST clear\S*\.(deleted|next)\b", "`deleted` and `next`"),
     (r"^options$", r"^(install --[ft]|(kick|bury|clear|redrive) --s|redrive --o|doctor --t)$", "`--s`, `--o`, `--t`"),
     (r"^options$", r"^(member (list|add|move) --f|(member (list|move|remove)|transfer-leader) --no)",
      "`--force` and `--no-wait`"),
-    (r"", r"^lacks .*\.replica_(candidacies_withdrawn|votes_asked_early)\b", "`replica_candidacies_withdrawn`"),
+    (r"", r"\blacks .*\.replica_(candidacies_withdrawn|votes_asked_early)\b", "`replica_candidacies_withdrawn`"),
 ]
 
 
