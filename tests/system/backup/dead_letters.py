@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """`restore --tube` also loads the tube's dead letters, and no other selection loads them a second time."""
 
+import contextlib
+
 from cbtest import releases, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import equal
@@ -10,7 +12,8 @@ JOBS = dict(enumerate([("sms", True), ("mail", True), ("mail", False), ("failed"
                        ("sms", False), ("shop/mail", True), ("shop/sms", True), ("only", True)], 1))
 
 
-def write_backup(options):
+@contextlib.contextmanager
+def backup_file(options):
     with Cluster(options, "source", nodes=1) as c, c.client() as client:
         c.tool("policy", "apply", "-", c.via_nodes, feed="".join(
             f"{tube} max-attempts=1 dead-letter={'shop/failed' if tube == 'shop/mail' else 'failed'}\n"
@@ -21,8 +24,8 @@ def write_backup(options):
             if has_failed:
                 list(client.pipelined([b"reserve-job %d" % job, b"release %d 1000 0" % job]))
         client.bury(client.reserve_job(5)[0])
-        c.tool("backup", options.work / "jobs.backup", "--overwrite", c.via_nodes)
-    return options.work / "jobs.backup"
+        c.tool("backup", "jobs.backup", c.via_nodes)
+        yield c.dir / "jobs.backup"
 
 
 def take_jobs(client):
@@ -39,8 +42,7 @@ def take_jobs(client):
 
 
 def in_any_order(options):
-    file = write_backup(options)
-    with Cluster(options, "target", nodes=1) as c, c.client() as client:
+    with backup_file(options) as file, Cluster(options, "target", nodes=1) as c, c.client() as client:
         restore = c.tool.using(c.via_nodes)
         result = restore.json("restore", file, "--tube=mail")
         equal((result["jobs"], result["ids_kept"]), (3, True), "the result")
@@ -85,16 +87,14 @@ def after_a_clear_no_dead_letter_is_doubled(options):
 
 
 def into_a_directory(options):
-    file = write_backup(options)
-    with Cluster(options, "seeded", nodes=1, start=False) as c:
+    with backup_file(options) as file, Cluster(options, "seeded", nodes=1, start=False) as c:
         c.found("restore", file, "--tube=mail")
         equal(take_jobs(c.client()), [2, 3, 5], "the jobs of mail")
 
 
 @releases.needs("0.9.0")
 def with_the_tool_of_an_earlier_release(options):
-    file = write_backup(options)
-    with Cluster(options, "mixed", nodes=1) as c, c.client() as client:
+    with backup_file(options) as file, Cluster(options, "mixed", nodes=1) as c, c.client() as client:
         new, old = c.tool.using(c.via_nodes), c.tool.using(c.via_nodes)
         old.bin = releases.programs(options, "0.9.0")
         stopping = {"TMPDIR": c.dir / "missing"}
