@@ -164,13 +164,16 @@ async function runNextJob(connection, handler) {
 
 /** @type {(connection: Connection, id: string, error: any) => Promise<Reply>} */
 async function returnJob(connection, id, error) {
+    const isPostponed = error instanceof Postponed
+    if (!isPostponed) {
+        // This comes first, because any command can fail.
+        console.error(`job ${id} failed: ${error?.message ?? error}`)
+        await connection.send(putCommand(`error ${id} ${inspect(error)}`, [0, 0, 1]), 'INSERTED')
+    }
     const [, priority] = (await connection.send(`stats-job ${id}`, 'OK')).body.match(/^pri: (\d+)/m)
-    if (error instanceof Postponed) return connection.send(`release ${id} ${priority} ${error.seconds}`, 'RELEASED')
-
-    console.error(`job ${id} failed: ${error?.message ?? error}`)
-    await connection.send(putCommand(`error ${id} ${inspect(error)}`, [0, 0, 1]), 'INSERTED')
     if (error instanceof PermanentError) return connection.send(`bury ${id} ${priority}`, 'BURIED')
-    return connection.send(`release ${id} ${priority} 0`, 'RELEASED') // the tube's policy delays the retry
+    // With a delay of 0, the tube's policy delays the retry.
+    return connection.send(`release ${id} ${priority} ${isPostponed ? error.seconds : 0}`, 'RELEASED')
 }
 
 if (import.meta.main) {
