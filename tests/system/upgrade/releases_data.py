@@ -146,7 +146,7 @@ def kill_during_the_first_start(c, rng):
     c.start(*c.names)
     moments = [lambda: True, lambda: log_files() != stored or has_risen(), has_risen]
     until("the moment of the kill", 30, rng.choice(moments), every=0.001)
-    time.sleep(rng.choice([0, rng.uniform(0, 0.05)]))
+    time.sleep(rng.choice([0, rng.uniform(0, 0.05)]))  # the kill also hits the writes after that moment
     c.kill(*c.names)
 
 
