@@ -1,6 +1,6 @@
 # coolbeans: a replicated, durable work queue that speaks the beanstalkd protocol.
 cmake_minimum_required(VERSION 4.4)
-project(coolbeans VERSION 0.9.0 LANGUAGES C)
+project(coolbeans VERSION 0.10.0 LANGUAGES C)
 
 include(GNUInstallDirs)
 include(cmake/options.cmake)      # build options, compiler flags, sanitizers

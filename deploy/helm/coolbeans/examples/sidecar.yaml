@@ -23,7 +23,7 @@ spec:
         # The worker can therefore delete its last job while the pod terminates.
         - name: proxy
           restartPolicy: Always
-          image: IMAGE:0.9.0
+          image: IMAGE:0.10.0
           command:
             - coolbeans-proxy
             - --nodes=$(NODES)
