@@ -31,11 +31,6 @@ static bool has_progress(const struct wire_tube_row *t)
     return t->progress.run_limit_ms != 0;
 }
 
-static bool has_work(const struct wire_tube_row *t)
-{
-    return t->ready > t->dead_letters + t->groups.held_last_jobs;
-}
-
 static uint64_t backlog_of(const struct wire_tube_row *t)
 {
     return has_progress(t) ? t->progress.backlog : t->ready;
@@ -86,7 +81,7 @@ static bool has_worker(const struct wire_tube_row *t)
 
 static bool lacks_workers(const struct wire_tube_row *t)
 {
-    return has_work(t) && diagnosis_idle_ms(t) >= POLL_MS && !has_worker(t);
+    return diagnosis_has_work(t) && diagnosis_idle_ms(t) >= POLL_MS && !has_worker(t);
 }
 
 /* Returns CONCERN_NORMAL unless a group has more than a short run or one quick retry in its way. */
@@ -129,8 +124,8 @@ static bool has_backlog(const struct wire_tube_row *t)
     /* Without progress, the figures include the jobs of groups that cannot run. */
     bool counts_closed_groups =
         !has_progress(t) && (t->groups.closed > 0 || judge_blocker(t) != CONCERN_NORMAL);
-    return has_work(t) && t->open_ms >= MINUTE_MS && diagnosis_backlog_age_ms(t) >= POLL_MS &&
-           !counts_closed_groups;
+    return diagnosis_has_work(t) && t->open_ms >= MINUTE_MS &&
+           diagnosis_backlog_age_ms(t) >= POLL_MS && !counts_closed_groups;
 }
 
 /* One batch of puts during a long run is no growth, so this needs more than a minute. */
@@ -249,11 +244,12 @@ static bool is_too_slow(const struct diagnosis *d)
 static struct cause explain_waiting(const struct wire_tube_row *t, const struct diagnosis *d)
 {
     const struct wire_tube_flow *f = &t->flow;
-    bool is_old = has_work(t) && t->oldest_ready_ms >= POLL_MS;
+    bool is_old = diagnosis_has_work(t) && t->oldest_ready_ms >= POLL_MS;
     bool is_slow = is_too_slow(d);
     bool is_guessed = t->max_wait_ms == 0; /* otherwise a wait is either normal or trouble */
     enum concern by_age = trouble_if(is_slow, notice_if(is_guessed && is_old));
-    bool is_limited = has_work(t) && (t->throttle != 0 || (f->recent_throttle != 0 && is_old));
+    bool is_limited =
+        diagnosis_has_work(t) && (t->throttle != 0 || (f->recent_throttle != 0 && is_old));
     enum concern blocker = judge_blocker(t);
     if (t->pause_left_ms > 0) {
         return (struct cause){TUBE_PAUSED, CONCERN_NOTICE};

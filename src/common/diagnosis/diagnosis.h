@@ -82,6 +82,12 @@ static inline bool diagnosis_has(const struct diagnosis *d, enum symptom s)
     return (d->symptoms >> s & 1) != 0;
 }
 
+/* Returns true if a ready job is neither a dead letter nor a held last job. */
+static inline bool diagnosis_has_work(const struct wire_tube_row *t)
+{
+    return t->ready > t->dead_letters + t->groups.held_last_jobs;
+}
+
 /* Returns true if a job has waited longer than the tube's `max-wait`. */
 static inline bool diagnosis_is_late(const struct wire_tube_row *t)
 {

@@ -268,7 +268,7 @@ static void describe_wait(struct cb_buf *out, const struct wire_tube_row *t, boo
     case TUBE_OK:
     case TUBE_FAILED:
     case TUBE_RETRYING:
-        if (t->ready > t->dead_letters + t->groups.held_last_jobs && ctl_tube_is_unwatched(t)) {
+        if (diagnosis_has_work(t) && ctl_tube_is_unwatched(t)) {
             cb_buf_append_str(out, " No worker watches the tube.");
         }
     }

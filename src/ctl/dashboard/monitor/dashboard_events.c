@@ -431,7 +431,7 @@ static uint64_t waited_ms_of(const struct wire_tube_row *t, unsigned symptoms)
 static void note_run_time(struct dashboard_event *e, const struct wire_tube_row *t)
 {
     e->usual_run_us = e->usual_run_us != 0 ? e->usual_run_us : t->activity.run_p50_us;
-    if (t->flow.runs > t->reserved && t->ready > t->dead_letters + t->groups.held_last_jobs) {
+    if (t->flow.runs > t->reserved && diagnosis_has_work(t)) {
         uint64_t mean_us = t->reserved * MINUTE_MS * 1000 / t->flow.runs;
         e->slow_run_us = cb_max(e->slow_run_us, cb_min(mean_us, t->activity.run_p99_us));
     }
