@@ -50,10 +50,17 @@ def remember_puts(c, count):
 
 
 def make_room(c, client, ids):
-    """A delete frees 190 bytes. Puts resume 6 MiB below the limit, and the last one can have added a table of 8 MiB."""
-    delete_many(client, ids[-95_000:])
-    del ids[-95_000:]
-    until("room", 30, lambda: not c.status(c.leader())["problem"])
+    """Deletes jobs until puts resume, 6 MiB below the limit. The last put can have added a table of 16 MiB, and a
+    delete frees 190 bytes, so 120,000 must be enough."""
+    def has_room():
+        return not c.status(c.leader())["problem"]
+
+    until("a full cluster", 30, lambda: not has_room())
+    fewest = max(len(ids) - 120_000, 0)
+    while len(ids) > fewest and not has_room():
+        delete_many(client, ids[-5000:])
+        del ids[-5000:]
+    until("room", 30, has_room)
 
 
 def fetch_state(c, client, ids):
