@@ -18,7 +18,9 @@ CONNECTIONS, TUBES_EACH = 32, 16
 ROUND_TUBES = CONNECTIONS * TUBES_EACH
 # A proxy's tables of recent tubes start again after this many, so they are equally large at both measurements.
 TUBES = 16384
-WARM_UP_ROUNDS = 5
+# A node counts the runs of at most this many pairs of host and tube. That table must be full at the first measurement.
+HOST_ROWS = 4096
+WARM_UP_ROUNDS = HOST_ROWS // ROUND_TUBES + 1
 # Half of the smallest allocation for each tube. Buffers that keep their largest size vary by half of that.
 GROWTH_MAX = 16 * TUBES
 # A node keeps its last 2,048 to 3,072 log entries in memory.
