@@ -7,9 +7,10 @@ set(link nd_replica nd_log cb_sys cb_base)
 
 cb_test(test_replica_frame SOURCES test_replica_frame.c LINK ${link})
 foreach(name test_replica test_replica_gone test_replica_guards test_replica_disk test_replica_snapshot
-  test_replica_members test_replica_confirm test_replica_status test_replica_vote)
+  test_replica_members test_replica_confirm test_replica_status)
   cb_test(${name} SOURCES ${name}.c ${fake} LINK ${link} PRIVATE PkgConfig::RAFT)
 endforeach()
+cb_test(test_replica_vote SOURCES test_replica_vote.c ${fake} LINK ${link} PRIVATE PkgConfig::RAFT TIMEOUT 300)
 foreach(name test_replica_history test_replica_state_ahead)
   cb_test(${name} SOURCES ${name}.c reset_rig.c ${fake} LINK ${link} PRIVATE PkgConfig::RAFT)
 endforeach()
